@@ -203,6 +203,12 @@ const (
 
 	AuditBatch    Kind = 510
 	AuditProgress Kind = 511
+
+	UserDetails        Kind = 520
+	GroupFollow        Kind = 521
+	GroupFollowAccess  Kind = 522
+	Acknowledge        Kind = 523
+	AcknowledgeCleanUp Kind = 524
 )
 
 // KindInfo describes one kind of log entry.
@@ -400,6 +406,11 @@ var kinds = []KindInfo{
 	{MembershipUpdate, "membership.update", "feature/messaging/membership/state", Control, 7, false, false},
 	{AuditBatch, "audit.batch", "fsm/audit", Control, 7, false, true},
 	{AuditProgress, "audit.progress", "fsm/audit", Control, 7, false, true},
+	{UserDetails, "user.details", "feature/identity/details/state", Control, 10, false, false},
+	{GroupFollow, "follow.set", "feature/contacts/following/state", Control, 10, false, false},
+	{GroupFollowAccess, "follow.access", "feature/contacts/following/state", Control, 10, false, false},
+	{Acknowledge, "acknowledgement.put", "feature/messaging/acknowledgements/state", Message, 10, false, true},
+	{AcknowledgeCleanUp, "acknowledgement.delete", "feature/messaging/acknowledgements/state", Message, 10, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -118,6 +118,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	}))
 	wall, wallMember := object{"name": "deal", "side_a": []string{"domain:a.test"}, "side_b": []string{"domain:b.test"}}, object{"group": "research", "users": []string{bob}}
 	withWall, withWallMember := first("wall.set", wall), first("wall.add-members", wallMember)
+	poster := object{"room": lobby, "users": []string{bob}}
 	userGroup, roomGroup := object{"group": "desk", "users": []string{bob}}, object{"room": lobby, "group": "empty"}
 	const bot = "ci-bot@x.test"
 	ofBot, hookID := object{"bot": bot}, object{"id": "hook"}
@@ -471,11 +472,16 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 			first("usergroup.add", object{"group": "empty"})(w)
 			first("room.add-group", roomGroup)(w)
 		}}},
-		"roster.group-add":    {{in: wallMember, prepare: first("roster.group-delete", object{"group": "research"})}},
-		"roster.group-remove": {{in: wallMember, prepare: first("roster.group-add", wallMember)}},
-		"roster.group-delete": {{in: object{"group": "research"}, prepare: first("roster.group-add", wallMember)}},
-		"roster.groups":       {{in: object{"group": "research"}, prepare: first("roster.group-add", wallMember), shows: bob}},
-		"roster.list":         {{in: ofAlice, shows: bob}},
+		"room.add-poster":       {{in: poster, prepare: first("room.remove-poster", poster)}},
+		"room.remove-poster":    {{in: poster, prepare: first("room.add-poster", poster)}},
+		"room.acknowledgements": {{in: ofLobby}},
+		"user.details":          {{in: object{"user": bob, "title": "Surgeon"}, prepare: first("user.details", object{"user": bob, "title": "Nurse"})}},
+		"user.search":           {{in: object{"search": "nurse"}, prepare: first("user.details", object{"user": bob, "title": "Nurse"}), shows: bob}},
+		"roster.group-add":      {{in: wallMember, prepare: first("roster.group-delete", object{"group": "research"})}},
+		"roster.group-remove":   {{in: wallMember, prepare: first("roster.group-add", wallMember)}},
+		"roster.group-delete":   {{in: object{"group": "research"}, prepare: first("roster.group-add", wallMember)}},
+		"roster.groups":         {{in: object{"group": "research"}, prepare: first("roster.group-add", wallMember), shows: bob}},
+		"roster.list":           {{in: ofAlice, shows: bob}},
 
 		"services.list":  {{cli: "services list", shows: "router"}},
 		"services.start": {{in: service, cli: "services start client-connections --node n1", web: "POST nodes/n1/service?run=yes&service=client-connections", prepare: first("services.stop", service)}},

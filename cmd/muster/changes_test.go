@@ -67,7 +67,7 @@ func (r *accessRig) changed(c accessCase, request func()) []string {
 var deletes = regexp.MustCompile(`(^|[.-])(delete|destroy|purge|forget|remove|revoke|expire|accept-loss)($|-)`)
 
 // reversible are the operations whose names suggest a deletion, although what they remove can be restored or added again.
-var reversible = []string{"domain.remove", "group.remove", "room.remove-group", "roster.group-remove", "sipfederation.remove-users",
+var reversible = []string{"domain.remove", "group.remove", "room.remove-group", "room.remove-poster", "roster.group-remove", "sipfederation.remove-users",
 	"user.delete", "usergroup.remove", "wall.remove-members"}
 
 // notLookedUp are the fields whose names suggest a user or a room, although no current one is meant.

@@ -19,6 +19,7 @@ import (
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
 	vcard "muster/feature/contacts/vcard/state"
+	details "muster/feature/identity/details/state"
 	schemestate "muster/feature/identity/scheme/state"
 	sso "muster/feature/identity/sso/state"
 	archive "muster/feature/messaging/archive/state"
@@ -101,6 +102,7 @@ func TestUserDataFollowsTheAccount(t *testing.T) {
 				{Order: 1, Type: blocking.ByGroup, Value: "Sales", Deny: true, Traffic: blocking.Message},
 				{Order: 2, Type: blocking.ByJID, Value: "spam@example.org", Deny: true}}),
 			blocking.DefaultEntry(who, "quiet"),
+			details.SetEntry(details.Change{User: mover, Details: details.Details{Title: "Nurse", Department: "R&D", Phone: "4711"}}),
 			schemestate.UserIDEntry(who, "alee@sim.test"),
 			sso.BindEntry(mover, "", sso.NewBinding("4711", "urn:test:idp")),
 			archive.SetEntry(who, archive.Prefs{Default: archive.Roster, Never: []string{other.String()}}),

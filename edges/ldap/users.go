@@ -25,7 +25,11 @@ func (d *Directory) ReadUsers(ctx context.Context, domains []string) ([]person.E
 	}
 	d.Reconnect()
 
-	attributes := slices.Concat([]string{p.whose.attribute}, statusAttributes, p.fields[person.Name], p.fields[person.Email])
+	attributes := slices.Concat([]string{p.whose.attribute}, statusAttributes)
+	for _, field := range []person.Field{person.Name, person.Email, person.Title, person.Department, person.Phone, person.Mobile} {
+		attributes = append(attributes, p.fields[field]...)
+	}
+
 	var all []person.Entry
 	err := d.search(ctx, p, func(l *link) error {
 		all = nil // a paged search cannot continue on another connection
@@ -76,7 +80,7 @@ func (p *plan) userFilters(domains []string) map[string][]string {
 
 func (p *plan) userEntry(e *ldap.Entry, v visibility, domains []string) person.Entry {
 	text := p.card(e, jid.JID{}).Text
-	out := person.Entry{Account: p.accountOf(e, v), DN: e.DN, Name: text[person.Name], Email: text[person.Email]}
+	out := person.Entry{Account: p.accountOf(e, v), DN: e.DN, Name: text[person.Name], Email: text[person.Email], Text: text}
 	if !has(e, p.whose.attribute) {
 		out.UnreadName = p.whose.attribute
 	}

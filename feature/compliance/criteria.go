@@ -198,7 +198,7 @@ func parseTypes(names []string) (all []state.Type, err error) {
 	return all, nil
 }
 
-const typeNames = "chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped, stopped-wall, stopped-policy or all"
+const typeNames = "chat, groupchat, private, correction, retraction, moderation, receipt, acknowledgement, join, leave, history, upload, download, publish, call, stopped, stopped-wall, stopped-policy or all"
 
 func parseID(field, id string) (state.Position, error) {
 	a, b, _ := strings.Cut(id, "-")

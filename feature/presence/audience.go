@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	"muster/feature/contacts/blocking/state"
+	"muster/feature/contacts/following"
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -234,7 +235,7 @@ func (a *audience) load(subject jid.JID) *circle {
 			watchers = append(watchers, items[i].Contact)
 		}
 	}
-	c.watchers.own = newJIDSet(subject.Domain, watchers)
+	c.watchers.own = newJIDSet(subject.Domain, c.addFollowers(r, watchers))
 	return c
 }
 
@@ -247,5 +248,6 @@ func (a *audience) shows(subject, watcher jid.JID) (_ *reach.Rules, ok bool) {
 	r := a.source()
 	rules, enabled := privacy(r, subject)
 	item, _ := rosterstate.Get(r, subject, watcher)
-	return &rules, enabled && authorized(&item, rules.Blocked)
+	watches := item.Sub.HasFrom() || following.Watches(r, watcher, subject)
+	return &rules, enabled && watches && !state.Blocked(rules.Blocked, watcher)
 }

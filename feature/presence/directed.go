@@ -8,6 +8,7 @@ import (
 
 	"muster/feature/contacts/blocking/reach"
 	"muster/feature/contacts/blocking/state"
+	"muster/feature/contacts/following"
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -127,7 +128,7 @@ func (f *Feature) lapsed(c *router.Ctx, s *router.Recorded) {
 // watches reports whether to hears of the user's rows anyway.
 func (f *Feature) watches(c *router.Ctx, to jid.JID) bool {
 	item, _ := rosterstate.Get(c.State(), c.User(), to.Bare())
-	return item.Sub.HasFrom() || to.Bare() == c.User()
+	return item.Sub.HasFrom() || to.Bare() == c.User() || following.Watches(c.State(), to.Bare(), c.User())
 }
 
 // sentTo returns the user's session that sent directed presence to j, or nil.

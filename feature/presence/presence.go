@@ -79,6 +79,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRow(f.rowChanged)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Rosters, f.groupChanged)
+	f.watchFollowers(reg)
 	reg.Watch(state.Lists, f.blockingChanged)
 	reg.Watch(state.PrivacyTable, f.privacyChanged)
 	reg.OnWalls(f.wallsChanged)

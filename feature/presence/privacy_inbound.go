@@ -57,7 +57,7 @@ func (f *Feature) ApplyRules(c *router.Ctx) {
 		if !at.Available() {
 			continue
 		}
-		now := mutedNow(c, at, func() []rosterstate.Item { return rosterstate.Items(c.State(), c.User()) })
+		now := mutedNow(c, at, func() []rosterstate.Item { return f.watched(c) })
 		before := setMuted(at, now)
 		for contact := range now {
 			if !before[contact] {
@@ -88,7 +88,7 @@ func (f *Feature) mute(c *router.Ctx, at *router.Attached, contact jid.JID) {
 }
 
 func (f *Feature) unmute(c *router.Ctx, at *router.Attached, contact jid.JID) {
-	if item, _ := rosterstate.Get(c.State(), c.User(), contact); !item.Sub.HasTo() {
+	if item, _ := rosterstate.Get(c.State(), c.User(), contact); !item.Sub.HasTo() && !f.watchesAsFollower(c, contact) {
 		return
 	}
 	if c.Router().IsRemote(contact) {

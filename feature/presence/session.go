@@ -110,7 +110,7 @@ func (f *Feature) publish(c *router.Ctx, p *stanza.Packet) {
 		shown := func(colleague jid.JID) bool {
 			return c.Router().PresenceStore().Online(colleague) || f.hasNotice(colleague)
 		}
-		roster := rosterstate.ItemsWith(c.State(), c.User(), shown)
+		roster := f.followedBy(c).AddTo(rosterstate.ItemsWith(c.State(), c.User(), shown))
 		f.greet(c, roster)
 		f.showNotices(c, roster)
 	}
@@ -120,7 +120,7 @@ func (f *Feature) publish(c *router.Ctx, p *stanza.Packet) {
 // clients and of its contacts, and the requests that wait for an answer
 // (RFC 6121 sections 4.2.2 and 3.1.3). roster may lack offline colleagues.
 func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) {
-	setMuted(c.Session, mutedNow(c, c.Session, func() []rosterstate.Item { return rosterstate.Items(c.State(), c.User()) }))
+	setMuted(c.Session, mutedNow(c, c.Session, func() []rosterstate.Item { return f.watched(c) }))
 	showMissing(c, f.gather(c, roster))
 	for _, item := range rosterstate.Pending(c.State(), c.User()) {
 		if !c.Router().Separated(c.User(), item.Contact) {

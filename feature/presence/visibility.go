@@ -46,7 +46,7 @@ func (f *Feature) rosterChanged(ch fsm.Change) {
 			f.grant(c, subject, granted)
 			return
 		}
-		f.review(c, subject, has)
+		f.review(c, subject, has || f.watchesAsFollower(c, subject))
 	})
 }
 
@@ -73,7 +73,7 @@ func (f *Feature) groupChanged(ch fsm.Change) {
 		r.Active(watcher, func(c *router.Ctx) {
 			for _, subject := range contacts {
 				if gained, lost := rosterstate.Gained(c.State(), &group, watcher, subject); gained || lost {
-					f.review(c, subject, gained)
+					f.review(c, subject, gained || f.watchesAsFollower(c, subject))
 				}
 			}
 		})
@@ -104,13 +104,13 @@ func (f *Feature) blockingChanged(ch fsm.Change) {
 			f.reviewContacts(c, blocked)
 		}
 	})
-	for _, item := range rosterstate.Items(r.State(), owner) {
+	for _, watcher := range watchersOf(r.State(), owner) {
 		switch {
-		case !item.Sub.HasFrom() || !matches(blocked, item.Contact):
-		case r.IsRemote(item.Contact):
-			f.introduceRemote(owner, item.Contact, !added)
+		case !matches(blocked, watcher):
+		case r.IsRemote(watcher):
+			f.introduceRemote(owner, watcher, !added)
 		default:
-			r.Active(item.Contact, func(c *router.Ctx) { f.review(c, owner, !added) })
+			r.Active(watcher, func(c *router.Ctx) { f.review(c, owner, !added) })
 		}
 	}
 }
@@ -122,7 +122,7 @@ func matches(blocked, contact jid.JID) bool {
 
 // reviewContacts shows the user those contacts again that an unblocked address stands for.
 func (f *Feature) reviewContacts(c *router.Ctx, unblocked jid.JID) {
-	for _, item := range rosterstate.Items(c.State(), c.User()) {
+	for _, item := range f.watched(c) {
 		switch {
 		case !item.Sub.HasTo() || !matches(unblocked, item.Contact):
 		case c.Router().IsRemote(item.Contact): // its presence was dropped while it was blocked
@@ -156,13 +156,11 @@ func (f *Feature) userChanged(ch fsm.Change) {
 	}
 	f.audience.forget(subject)
 	r := f.reg.Router()
-	for _, item := range rosterstate.Items(r.State(), subject) {
-		switch {
-		case !item.Sub.HasFrom():
-		case r.IsPeer(item.Contact):
-			f.introduceRemote(subject, item.Contact, has)
-		default:
-			r.Active(item.Contact, func(c *router.Ctx) { f.review(c, subject, has) })
+	for _, watcher := range watchersOf(r.State(), subject) {
+		if r.IsPeer(watcher) {
+			f.introduceRemote(subject, watcher, has)
+		} else {
+			r.Active(watcher, func(c *router.Ctx) { f.review(c, subject, has) })
 		}
 	}
 }

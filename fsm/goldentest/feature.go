@@ -29,7 +29,14 @@ var (
 // that contain her JID. Renaming her must move those rows.
 func Control(t *testing.T, modules []fsm.Module, script ...Step) {
 	t.Helper()
+	ControlWith(t, nil, modules, script...)
+}
+
+// ControlWith is Control for modules that build on others, whose entry kinds the script need not cover.
+func ControlWith(t *testing.T, others, modules []fsm.Module, script ...Step) {
+	t.Helper()
 	CheckComplete(t, script, ownedBy(modules))
+	modules = slices.Concat(others, modules)
 	hooks := user.HooksOf(modules...)
 	all := append([]fsm.Module{cluster.Module(), config.Module(user.DomainInUse), user.ModuleWith(hooks)}, modules...)
 	r := fsmtest.New(t, all...)

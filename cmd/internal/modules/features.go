@@ -18,6 +18,7 @@ import (
 	"muster/feature/compliance/walls"
 	"muster/feature/contacts/blocking"
 	blockingstate "muster/feature/contacts/blocking/state"
+	"muster/feature/contacts/following"
 	"muster/feature/contacts/roster"
 	"muster/feature/contacts/search"
 	"muster/feature/contacts/vcard"
@@ -28,6 +29,7 @@ import (
 	"muster/feature/filetransfer/files"
 	"muster/feature/identity/account"
 	"muster/feature/identity/aliases"
+	"muster/feature/identity/details"
 	"muster/feature/identity/directory"
 	usergroups "muster/feature/identity/groups"
 	"muster/feature/identity/register"
@@ -133,6 +135,7 @@ func Features(release string) []router.Feature {
 		f.UseRecorder(records.Recorder())
 	}
 	groups.UseAvatars(pictures)
+	groups.UseVisibleGroups(people.Groups())
 	groups.UseComponents(federated)
 	nodes.UseComponents(federated)
 	rules, availability := blocking.New(), presence.New(pictures, endtime.Completer{})
@@ -199,6 +202,8 @@ func Features(release string) []router.Feature {
 		abuse.New(),
 		journal.New(compliance.Describe, uploads),
 		people,
+		following.New(people.Groups()),
+		details.New(),
 		uploads,
 		bytestreams.New(),
 		accounts,

@@ -6,6 +6,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/admin/searchapi"
 	"muster/internal/fault"
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
@@ -20,6 +21,21 @@ func matches(u user.User, words []string) bool {
 
 	known := namematch.Fold(u.Name + "\n" + u.DisplayName + "\n" + u.Email)
 	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(known, word) })
+}
+
+// relatedTo returns the groups that a search finds, and the users whom it finds only as colleagues would, such as by title.
+func (q *request) relatedTo(search string) searchapi.Results {
+	if !namematch.Specific(search) {
+		return searchapi.Results{}
+	}
+
+	found, _ := execute(q, searchapi.OpSearch, searchapi.Query{Search: search}) // the matches by name are useful without
+	words := searchWords(search)
+	found.Users = slices.DeleteFunc(found.Users, func(one searchapi.User) bool {
+		u, _ := user.Get(q.c.o.State, one.JID)
+		return matches(u, words)
+	})
+	return found
 }
 
 // userNamed returns the JID of the user whom the reader means by a JID, a username or a name such as "Okafor, Ben".

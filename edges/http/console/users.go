@@ -20,6 +20,7 @@ import (
 	"muster/internal/admin/rolesapi"
 	"muster/internal/admin/roomsapi"
 	"muster/internal/admin/rosterapi"
+	"muster/internal/admin/searchapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -41,6 +42,8 @@ type person struct {
 }
 
 type usersPage struct {
+	Related searchapi.Results
+
 	People []person
 	Next   string // where the next page begins; "": this is the last one
 	Which  string
@@ -78,6 +81,9 @@ func listUsers(q *request) error {
 		page.People = append(page.People, q.person(u, nodes))
 		return true
 	})
+	if page.Which == "" && after == "" {
+		page.Related = q.relatedTo(page.Search)
+	}
 	return q.page("users", page)
 }
 

@@ -22,9 +22,7 @@ func (f *Feature) groupChanged(ch fsm.Change) {
 			deltas := make([]state.Delta, 0, len(contacts))
 			for _, contact := range contacts {
 				if contact != person {
-					item, ok := state.Get(c.State(), person, contact)
-					item.Contact = contact
-					deltas = append(deltas, state.Delta{Item: item, Removed: !ok || item.Hidden})
+					deltas = append(deltas, presentDelta(c, contact))
 				}
 			}
 			reached := min(latest, company.Revision(c.State(), person)) // the rest of the log record may not concern this user

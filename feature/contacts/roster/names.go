@@ -19,28 +19,33 @@ import (
 // same, and a new name reaches everybody without a change of their rosters.
 
 // version is what a client has of a roster: "12", "12-345" once names of the
-// directory are in it, and "12-345-67" once the company's groups are.
+// directory are in it, and "12-345-67" once the company's groups are. Followed groups add a fourth number.
 type version struct {
 	items  uint64 // state.Version
 	names  uint64 // log index up to which the directory's names are known; 0 for none
 	groups uint64 // revision of the groups; 0 for none
+
+	followed uint64 // digest of the members of followed groups; 0 for none
 }
 
 // String returns the version as clients keep it.
 func (v version) String() string {
 	s := strconv.FormatUint(v.items, 10)
-	if v.names > 0 || v.groups > 0 {
+	if v.names > 0 || v.groups > 0 || v.followed > 0 {
 		s += "-" + strconv.FormatUint(v.names, 10)
 	}
-	if v.groups > 0 {
+	if v.groups > 0 || v.followed > 0 {
 		s += "-" + strconv.FormatUint(v.groups, 10)
+	}
+	if v.followed > 0 {
+		s += "-" + strconv.FormatUint(v.followed, 10)
 	}
 	return s
 }
 
 func parseVersion(s string) (v version, ok bool) {
 	parts := strings.Split(s, "-")
-	into := []*uint64{&v.items, &v.names, &v.groups}
+	into := []*uint64{&v.items, &v.names, &v.groups, &v.followed}
 	if len(parts) > len(into) {
 		return version{}, false
 	}
@@ -97,9 +102,9 @@ type renamed struct {
 }
 
 // renamedSince returns the contacts whose names may have changed since, in the log's order.
-func renamedSince(r fsm.Reader, owner jid.JID, since uint64) []renamed {
+func renamedSince(r fsm.Reader, items []state.Item, since uint64) []renamed {
 	var out []renamed
-	for _, i := range state.Items(r, owner) {
+	for _, i := range items {
 		if u, ok := entryOf(r, i); ok && u.Revision > since && (since > 0 || u.DisplayName != "") {
 			out = append(out, renamed{i, u.Revision})
 		}
@@ -115,6 +120,7 @@ func (f *Feature) userChanged(ch fsm.Change) {
 		return
 	}
 	person := jid.MustParse(name)
+	f.nameChangedForFollowers(person)
 	for _, item := range state.Items(f.reg.Router().State(), person) {
 		f.reg.Router().Active(item.Contact, func(c *router.Ctx) {
 			theirs, ok := state.Get(c.State(), c.User(), person)

@@ -14,6 +14,7 @@ import (
 	"slices"
 	"strings"
 
+	"muster/feature/contacts/following"
 	"muster/feature/contacts/roster/outbox"
 	"muster/feature/contacts/roster/state"
 	company "muster/feature/identity/groups/state"
@@ -65,6 +66,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(user.Table, f.userChanged)
 	reg.Watch(company.Rosters, f.groupChanged)
 	reg.Watch(company.Revisions, func(ch fsm.Change) { f.groupRevision = company.DecodeRevision(ch) })
+	following.Watch(reg, followedChanged)
 	reg.FilterOut(observeReply)
 	reg.OnBind(catchUp)
 	outbox.Setup(reg)
@@ -87,11 +89,12 @@ func handle(c *router.Ctx, iq *stanza.Packet) {
 func get(c *router.Ctx, iq *stanza.Packet) {
 	query, _ := iq.Payload()
 	el := iq.Element(query)
-	now := version{items: state.Version(c.State(), c.User()), groups: company.Revision(c.State(), c.User())}
+	followed := following.ContactsOf(c.Router(), c.User())
+	now := version{items: state.Version(c.State(), c.User()), groups: company.Revision(c.State(), c.User()), followed: followed.Digest()}
 	have, versioned := el.LookupAttr("ver") // ver='' asks for versioning without having anything
-	if since, ok := known(c.State(), have); versioned && ok && since.groups == now.groups {
+	if since, ok := known(c.State(), have); versioned && ok && since.groups == now.groups && since.followed == now.followed {
 		if deltas, ok := state.Changed(c.State(), c.User(), since.items); ok {
-			if interested(c, iq, since) {
+			if interested(c, iq, since, followed) {
 				clearUnanswered(c) // the client has stated what it has
 				c.Reply(iq.Result(nil))
 				pushNames(c, pushDeltas(c, deltas, since))
@@ -99,9 +102,9 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 			return
 		}
 	}
-	items := state.Items(c.State(), c.User())
+	items := followed.AddTo(state.Items(c.State(), c.User()))
 	now.names = fillNames(c.State(), items)
-	if !interested(c, iq, now) {
+	if !interested(c, iq, now, followed) {
 		return
 	}
 	b := stanza.NewBuilder("").Open("query", stanza.NSRoster)
@@ -115,7 +118,8 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 }
 
 // interested marks the session for pushes, or answers why it cannot.
-func interested(c *router.Ctx, iq *stanza.Packet, has version) bool {
+func interested(c *router.Ctx, iq *stanza.Packet, has version, followed following.Contacts) bool {
+	setFollowed(c.Session, followed)
 	err := c.SetAttr(c.Session, mark, has.String())
 	if cluster.RecoveryID(c.State()) != "" && err == nil {
 		err = c.SetAttr(c.Session, historyMark, cluster.HistoryID(c.State()))
@@ -133,8 +137,12 @@ func set(c *router.Ctx, iq *stanza.Packet) {
 		return
 	}
 	groups := company.Shared(c.State(), c.User(), ch.contact)
-	ch.groups = slices.DeleteFunc(ch.groups, func(g string) bool { return slices.Contains(groups, g) }) // they are not the user's
-	if old, ok := state.Get(c.State(), c.User(), ch.contact); ok && old.Name == "" && named(c.State(), old).Name == ch.name && len(old.Groups)+len(ch.groups) > 0 {
+	followed := following.ContactsOf(c.Router(), c.User())
+	own, hasOwn := state.Own(c.State(), c.User(), ch.contact)
+	ch.groups = slices.DeleteFunc(ch.groups, func(g string) bool { // they are not the user's
+		return slices.Contains(groups, g) || slices.Contains(followed[ch.contact].Groups, g) && !slices.Contains(own.Groups, g)
+	})
+	if old := followed.Complete(presentDelta(c, ch.contact).Item); old.Name == "" && named(c.State(), old).Name == ch.name && len(old.Groups)+len(ch.groups) > 0 {
 		ch.name = "" // a client that changes the groups repeats the directory's name, which must keep following the directory
 	}
 	if !ch.remove {
@@ -142,7 +150,11 @@ func set(c *router.Ctx, iq *stanza.Packet) {
 		return
 	}
 
-	if own, ok := state.Own(c.State(), c.User(), ch.contact); groups != nil && (!ok || own.Hidden) {
+	if names := followed[ch.contact].Groups; names != nil && (!hasOwn || own.Hidden) {
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "this contact is in the group "+strings.Join(names, ", ")+"; remove the whole group in the web chat")))
+		return
+	}
+	if groups != nil && (!hasOwn || own.Hidden) {
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "this contact is in the LDAP group "+strings.Join(groups, ", ")+" and cannot be removed")))
 		return
 	}
@@ -171,7 +183,7 @@ func Told(r fsm.Reader, ch fsm.Change) (owner jid.JID, query []byte) {
 		return owner, nil
 	}
 	b := stanza.NewBuilder("").Open("query", stanza.NSRoster)
-	appendDelta(r, owner, b, d)
+	appendDelta(r, owner, b, d, nil)
 	return owner, b.Bytes()
 }
 
@@ -193,15 +205,15 @@ func (f *Feature) changed(ch fsm.Change) {
 }
 
 // appendDelta adds a contact as it is now.
-func appendDelta(r fsm.Reader, owner jid.JID, b *stanza.Builder, d state.Delta) {
+func appendDelta(r fsm.Reader, owner jid.JID, b *stanza.Builder, d state.Delta, followed following.Contacts) {
 	if item, ok := state.Get(r, owner, d.Item.Contact); ok && !item.Hidden && company.Shared(r, owner, d.Item.Contact) != nil {
 		d = state.Delta{Item: item} // whatever becomes of what the user has of a colleague
 	}
-	if d.Removed {
+	if _, stays := followed[d.Item.Contact]; d.Removed && !stays {
 		b.Leaf("item", "", "jid", d.Item.Contact.String(), "subscription", "remove")
 		return
 	}
-	appendItem(b, named(r, d.Item))
+	appendItem(b, named(r, followed.Complete(d.Item)))
 }
 
 func appendItem(b *stanza.Builder, item state.Item) {

@@ -1,6 +1,7 @@
 package search
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"strings"
@@ -14,14 +15,29 @@ import (
 	"muster/internal/process/panics"
 )
 
+// rank is the way in which somebody matches, the strongest first.
+type rank uint8
+
+const (
+	byName    rank = iota
+	byWords        // only by separate words of the name, or by another spelling
+	byDetails      // only with the title, the department, a phone number or a group
+)
+
+// compare puts all matches by name before the others.
+func (r rank) compare(other rank) int { return cmp.Compare(r/byDetails, other/byDetails) }
+
 // found is somebody who was found.
 type found struct {
-	jid   string
-	text  map[person.Field]string // what is known of the person
-	loose bool                    // found only by separate words or by another spelling
+	jid  string
+	text map[person.Field]string // what is known of the person
+	how  rank
 }
 
-func (f found) isLoose() bool { return f.loose }
+func (f found) isLoose() bool { return f.how != byName }
+
+// inOrder is the order of results.
+func inOrder(a, b found) int { return cmp.Or(a.how.compare(b.how), strings.Compare(a.jid, b.jid)) }
 
 // truncate keeps the order, and drops loose matches before any other.
 func truncate[T interface{ isLoose() bool }](all []T, most int) []T {
@@ -45,7 +61,7 @@ func truncate[T interface{ isLoose() bool }](all []T, most int) []T {
 }
 
 // find returns the people of the asker's domain who match all terms and are not behind an ethical wall,
-// in order of address: those with an account here or on a peer cluster, and those of the directory.
+// inOrder: those with an account here or on a peer cluster, and those of the directory.
 func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 	domain, hidden := asker.Domain, func(j jid.JID) bool { return f.r.Separated(asker, j) }
 	ctx, cancel := context.WithTimeout(ctx, patience)
@@ -61,8 +77,8 @@ func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 	} else {
 		cards <- nil
 	}
-	all := append(f.local(domain, t, hidden), f.onPeers(ctx, asker, t)...)
-	slices.SortFunc(all, func(a, b found) int { return strings.Compare(a.jid, b.jid) })
+	all := slices.Concat(f.local(domain, t, hidden), f.onPeers(ctx, asker, t), f.fromSources(asker, t))
+	slices.SortFunc(all, inOrder)
 	select {
 	case others := <-cards:
 		all = merge(f.r.State(), t, all, slices.DeleteFunc(others, func(c person.Card) bool { return hidden(c.Who) }))
@@ -77,6 +93,9 @@ func (f *Feature) local(domain string, t terms, hidden func(jid.JID) bool) []fou
 	var conditions []condition
 	for field, text := range t { // order: all must match
 		c := newCondition(field == "email", text)
+		if field == anyFieldName {
+			c = anyField(text)
+		}
 		if !c.email || strings.Contains(text, "@") {
 			c.named = names.Resolver{State: r, Index: f.aliases}.Local(names.Query{Name: text, Kind: names.UserID, Domain: domain})
 		}
@@ -110,12 +129,16 @@ func merge(r fsm.Reader, t terms, all []found, cards []person.Card) []found {
 				all[i] = account(address, u.DisplayName, u.Email)
 			}
 		}
-		all[i].loose = (!ok || all[i].loose) && t.scatteredIn(card)
+		if !t.scatteredIn(card) {
+			all[i].how = byName
+		} else if !ok || all[i].how == byDetails {
+			all[i].how = byWords
+		}
 		for field, text := range card.Text { // order: each field once
 			all[i].text[field] = text
 		}
 	}
-	slices.SortFunc(all, func(a, b found) int { return strings.Compare(a.jid, b.jid) })
+	slices.SortFunc(all, inOrder)
 	return all
 }
 

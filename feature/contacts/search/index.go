@@ -1,12 +1,17 @@
 package search
 
 import (
+	"bytes"
+	"cmp"
 	"math/bits"
 	"slices"
 	"strings"
 	"sync"
 
+	details "muster/feature/identity/details/state"
+	phones "muster/feature/identity/phones/state"
 	"muster/fsm"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
@@ -20,18 +25,31 @@ const maxAppended = 1024
 type entry struct {
 	address, displayName, email string
 	jid                         jid.JID
-	foldedName, foldedEmail     string
-	written                     int // length of foldedName without its other spellings
+	details                     details.Details
+	foldedEmail                 string
+
+	searched         string // the folded name, its other spellings, and the words of the details
+	written, spelled int    // where the first and the second part end
 }
 
-func entryOf(u *user.User) entry {
+func (e *entry) foldedName() string { return e.searched[:e.spelled] }
+
+func (e *entry) found() found {
+	one := account(e.address, e.displayName, e.email)
+	e.details.Fill(one.text)
+	return one
+}
+
+func (x *index) entryOf(r fsm.Reader, u *user.User) entry {
 	j, err := jid.Parse(u.Name)
 	if err != nil || !u.Live() {
 		return entry{address: u.Name}
 	}
 
 	name := namematch.Fold(u.DisplayName + " " + j.Local)
-	return entry{u.Name, u.DisplayName, u.Email, j, name + namematch.Spellings(u.DisplayName), namematch.Fold(u.Email), len(name)}
+	spelled := name + namematch.Spellings(u.DisplayName)
+	d, words := detailsOf(r, j, x.withLDAP)
+	return entry{u.Name, u.DisplayName, u.Email, j, d, namematch.Fold(u.Email), spelled + words, len(name), len(spelled)}
 }
 
 // condition is a search term for one field.
@@ -40,6 +58,15 @@ type condition struct {
 	text  string    // folded
 	words []string  // parts of text that may come in any order
 	named []jid.JID // accounts that match anyway, because the term is their user ID or another of their names
+
+	details []string // words that may also be in the title, the department or a phone number; nil: only the name counts
+}
+
+// anyField returns the condition of a search in names, titles, departments and phone numbers.
+func anyField(term string) condition {
+	c := newCondition(false, term)
+	c.details = detailTerms(c.text)
+	return c
 }
 
 func newCondition(email bool, term string) condition {
@@ -51,10 +78,10 @@ func newCondition(email bool, term string) condition {
 	return c
 }
 
-// matches also reports whether the entry matches only by separate words or by another spelling.
-func (e *entry) matches(conditions []condition) (ok, loose bool) {
+// matches also reports the weakest way in which the entry meets a condition.
+func (e *entry) matches(conditions []condition) (ok bool, how rank) {
 	for _, c := range conditions {
-		written, spelled := e.foldedName[:e.written], e.foldedName
+		written, spelled := e.searched[:e.written], e.foldedName()
 		if c.email {
 			written, spelled = e.foldedEmail, ""
 		}
@@ -62,16 +89,18 @@ func (e *entry) matches(conditions []condition) (ok, loose bool) {
 		switch {
 		case strings.Contains(written, c.text) || slices.Contains(c.named, e.jid):
 		case namematch.Matches(spelled, c.words):
-			loose = true
+			how = max(how, byWords)
+		case e.matchesDetails(c):
+			how = byDetails
 		default:
-			return false, false
+			return false, 0
 		}
 	}
-	return true, loose
+	return true, how
 }
 
-// index finds accounts by substrings. It is derived from the control log and held in memory. The first search on a node
-// builds it, and each later one first applies the changes since.
+// index finds accounts by substrings. It is derived from the control log and held in memory. A job on each node keeps it
+// current, and a search first applies the changes that the job has not reached.
 type index struct {
 	changes sync.Mutex      // separate from mu, so that building the index does not delay the state machine
 	dirty   map[string]bool // JIDs to index again; nil: all
@@ -80,17 +109,29 @@ type index struct {
 	entries       []entry        // by slot: in JID order, then the appended ones
 	appended      map[string]int // slots by JID
 	names, emails *gramFilter
+	anyText       *gramFilter // names and details; a common title must not make its holders candidates by name
+	withLDAP      bool        // the entries have the details from LDAP
 }
 
 // Changes marks changed accounts. The node calls it before a write returns, so that the next search sees the write.
-func (f *Feature) Changes(changes []fsm.Change) { f.index.mark(changes) }
+func (f *Feature) Changes(changes []fsm.Change) {
+	f.index.mark(changes)
+	f.groups.Changes(changes)
+}
+
+// indexed lists the tables whose keys are the JIDs of changed entries.
+var indexed = []*fsm.Table{user.Table, details.Table, phones.Lines}
 
 func (x *index) mark(changes []fsm.Change) {
 	x.changes.Lock()
 	defer x.changes.Unlock()
 	for _, c := range changes {
-		if x.dirty != nil && c.Table == user.Table {
+		switch {
+		case x.dirty == nil:
+		case slices.Contains(indexed, c.Table):
 			x.dirty[string(c.Key)] = true
+		case c.Table == config.SettingTable && bytes.Equal(c.Key, config.SettingKey(withDirectory.Name(), 0)):
+			x.dirty = nil
 		}
 	}
 }
@@ -129,7 +170,7 @@ func (x *index) refresh(r fsm.Reader) {
 	for address := range dirty {
 		e := entry{address: address}
 		if u, ok := user.Get(r, address); ok {
-			e = entryOf(&u)
+			e = x.entryOf(r, &u)
 		}
 		slot, known := x.slotOf(address)
 		if !known {
@@ -146,22 +187,24 @@ func (x *index) refresh(r fsm.Reader) {
 
 func (x *index) rebuild(r fsm.Reader) {
 	var all []entry
+	x.withLDAP = withDirectory.Get(r, 0)
 	user.Scan(r, "", "", func(u user.User) bool {
 		if u.Live() {
-			all = append(all, entryOf(&u))
+			all = append(all, x.entryOf(r, &u))
 		}
 		return true
 	})
 	slots := len(all) + maxAppended
 	x.entries, x.appended = make([]entry, len(all), slots), map[string]int{}
-	x.names, x.emails = newGramFilter(slots), newGramFilter(slots)
+	x.names, x.emails, x.anyText = newGramFilter(slots), newGramFilter(slots), newGramFilter(slots)
 	for slot, e := range all {
 		x.set(slot, e)
 	}
 }
 
 func (x *index) set(slot int, e entry) {
-	x.names.replace(slot, x.entries[slot].foldedName, e.foldedName)
+	x.names.replace(slot, x.entries[slot].foldedName(), e.foldedName())
+	x.anyText.replace(slot, x.entries[slot].searched, e.searched)
 	x.emails.replace(slot, x.entries[slot].foldedEmail, e.foldedEmail)
 	x.entries[slot] = e
 }
@@ -169,67 +212,90 @@ func (x *index) set(slot int, e entry) {
 // maxFilterBytes bounds the part of a term that selects candidates. A longer one would exclude hardly any more.
 const maxFilterBytes = 32
 
-// find returns the first maxFound accounts of a domain, in JID order, that meet all conditions and are not hidden.
-// Loose matches only fill the places that the others leave.
+// find returns the first maxFound accounts of a domain, or with "" of all, that meet all conditions and are not hidden.
+// They are in the order of results. Weaker matches only fill the places that the others leave.
 func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden func(jid.JID) bool) []found {
 	x.refresh(r)
 	x.mu.RLock()
 	defer x.mu.RUnlock()
 
 	var hits []hit
-	var exact int
-	check := func(slot int) {
+	var count [byDetails + 1]int
+	check := func(slot int, inDetails bool) {
 		e := &x.entries[slot]
-		if e.jid.Domain != domain {
+		if e.jid.IsZero() || domain != "" && e.jid.Domain != domain {
 			return
 		}
 
-		ok, loose := e.matches(conditions)
-		surplus := loose && len(hits)-exact >= maxFound && slot < len(x.sorted())
-		if !ok || surplus || hidden(e.jid) {
-			return
+		ok, how := e.matches(conditions)
+		surplus := how != byName && count[how] >= maxFound && slot < len(x.sorted())
+		if ok && (how == byDetails) == inDetails && !surplus && !hidden(e.jid) {
+			hits = append(hits, hit{e, how})
+			count[how]++
 		}
+	}
 
-		hits = append(hits, hit{e, loose})
-		if !loose {
-			exact++
-		}
-	}
-	var bitmaps [][]uint64
-	for _, c := range conditions {
-		filter := x.names
-		if c.email {
-			filter = x.emails
-		}
-		for _, word := range c.words {
-			bitmaps = filter.bitmaps(bitmaps, word[:min(len(word), maxFilterBytes)])
-		}
-	}
-	for word := 0; word*wordBits < len(x.entries); word++ {
-		if exact >= maxFound { // only appended accounts can still come earlier
-			word = max(word, (len(x.sorted())-1)/wordBits)
-		}
-		for set := intersect(bitmaps, word); set != 0; set &= set - 1 {
-			if slot := word*wordBits + bits.TrailingZeros64(set); slot < len(x.entries) {
-				check(slot)
-			}
-		}
+	x.eachCandidate(conditions, false, &count[byName], check)
+	if len(hits) < maxFound && slices.ContainsFunc(conditions, func(c condition) bool { return c.details != nil }) {
+		x.eachCandidate(conditions, true, &count[byDetails], check)
 	}
 	for _, c := range conditions {
 		for _, j := range c.named {
 			if slot, ok := x.slotOf(j.String()); ok {
-				check(slot)
+				check(slot, false)
+				check(slot, true)
 			}
 		}
 	}
 
-	slices.SortFunc(hits, func(a, b hit) int { return strings.Compare(a.address, b.address) })
+	slices.SortFunc(hits, func(a, b hit) int { return cmp.Or(a.how.compare(b.how), strings.Compare(a.address, b.address)) })
 	hits = truncate(slices.Compact(hits), maxFound)
 
 	all := make([]found, len(hits))
 	for i, h := range hits {
-		all[i] = account(h.address, h.displayName, h.email)
-		all[i].loose = h.loose
+		all[i] = h.found()
+		all[i].how = h.how
+	}
+	return all
+}
+
+// eachCandidate calls check for the slots that the filters leave, until count reaches maxFound.
+func (x *index) eachCandidate(conditions []condition, inDetails bool, count *int, check func(slot int, inDetails bool)) {
+	var bitmaps [][]uint64
+	for _, c := range conditions {
+		filter, words := x.names, c.words
+		if c.email {
+			filter = x.emails
+		} else if inDetails && c.details != nil {
+			filter, words = x.anyText, c.details
+		}
+		for _, word := range words {
+			bitmaps = filter.bitmaps(bitmaps, word[:min(len(word), maxFilterBytes)])
+		}
+	}
+
+	for word := 0; word*wordBits < len(x.entries); word++ {
+		if *count >= maxFound { // only appended accounts can still come earlier
+			word = max(word, (len(x.sorted())-1)/wordBits)
+		}
+		for set := intersect(bitmaps, word); set != 0; set &= set - 1 {
+			if slot := word*wordBits + bits.TrailingZeros64(set); slot < len(x.entries) {
+				check(slot, inDetails)
+			}
+		}
+	}
+}
+
+// describe returns the accounts with some JIDs, as far as they can be found.
+func (x *index) describe(r fsm.Reader, users []jid.JID) (all []found) {
+	x.refresh(r)
+	x.mu.RLock()
+	defer x.mu.RUnlock()
+
+	for _, who := range users {
+		if slot, ok := x.slotOf(who.String()); ok && !x.entries[slot].jid.IsZero() {
+			all = append(all, x.entries[slot].found())
+		}
 	}
 	return all
 }
@@ -237,7 +303,7 @@ func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden
 // hit is a matching entry.
 type hit struct {
 	*entry
-	loose bool
+	how rank
 }
 
-func (h hit) isLoose() bool { return h.loose }
+func (h hit) isLoose() bool { return h.how != byName }

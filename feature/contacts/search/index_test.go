@@ -7,9 +7,11 @@ import (
 	"runtime"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
+	details "muster/feature/identity/details/state"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -33,7 +35,7 @@ type accounts struct {
 }
 
 func newAccounts(tb testing.TB, seed uint64) *accounts {
-	a := &accounts{Rig: fsmtest.New(tb, cluster.Module(), config.Module(user.DomainInUse), user.ModuleWith(user.HooksOf())), Rand: rand.New(rand.NewPCG(seed, 1))}
+	a := &accounts{Rig: fsmtest.New(tb, cluster.Module(), config.Module(user.DomainInUse), user.ModuleWith(user.HooksOf()), details.Module()), Rand: rand.New(rand.NewPCG(seed, 1))}
 	node := cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
 	a.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Version: log.NewestVersion, Node: node}), config.AddDomainEntry(domains[0]), config.AddDomainEntry(domains[1]))
 	a.M.OnApply(func(_ uint64, changes []fsm.Change) {
@@ -126,7 +128,9 @@ func scan(r fsm.Reader, domain string, conditions []condition, hidden func(jid.J
 		}
 		if u.Live() && j.Domain == domain && !hidden(j) && !slices.ContainsFunc(conditions, failsLoosely) {
 			one := account(u.Name, u.DisplayName, u.Email)
-			one.loose = slices.ContainsFunc(conditions, fails)
+			if slices.ContainsFunc(conditions, fails) {
+				one.how = byWords
+			}
 			all = append(all, one)
 		}
 		return true
@@ -202,6 +206,12 @@ func TestRateLimit(t *testing.T) {
 	}
 }
 
+func cpuMilliseconds() float64 {
+	var usage syscall.Rusage
+	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &usage) // it cannot fail for this process
+	return float64(usage.Utime.Nano()+usage.Stime.Nano()) / 1e6
+}
+
 func heapBytes() float64 {
 	var m runtime.MemStats
 	runtime.GC()
@@ -213,33 +223,45 @@ func heapBytes() float64 {
 func BenchmarkSearch(b *testing.B) {
 	a := newAccounts(b, 1)
 	for _, size := range []int{12_500, 75_000} {
-		a.create(size - len(a.users))
+		before := len(a.users)
+		a.create(size - before)
+		a.describe(a.users[before:])
 		b.Run(fmt.Sprintf("%d/build", size), func(b *testing.B) {
 			a.index = index{}
 			before := heapBytes()
 			for b.Loop() {
 				a.index.invalidate()
-				a.index.refresh(a.M)
+				a.index.refresh(a.M) // as the job search-index does when the node starts
 			}
 			b.ReportMetric((heapBytes()-before)/1e6, "index-MB")
+
+			start := cpuMilliseconds()
+			all := a.index.find(a.M, domains[0], []condition{anyField("nurse")}, func(jid.JID) bool { return false })
+			render(all[:min(len(all), maxPage)], true, nil)
+			b.ReportMetric(cpuMilliseconds()-start, "cpu-ms/first-search")
 		})
 		run := func(name string, term func() condition) {
 			b.Run(fmt.Sprintf("%d/%s", size, name), func(b *testing.B) {
 				b.ReportAllocs()
 				a.index.refresh(a.M)
-				results := 0
+				results, start := 0, cpuMilliseconds()
 				for b.Loop() {
 					all := a.index.find(a.M, domains[0], []condition{term()}, func(jid.JID) bool { return false })
 					render(all[:min(len(all), maxPage)], true, nil)
 					results += len(all)
 				}
 				b.ReportMetric(float64(results)/float64(b.N), "results/op")
+				b.ReportMetric((cpuMilliseconds()-start)/float64(b.N), "cpu-ms/op")
 			})
 		}
-		run("name", func() condition { return newCondition(false, a.pick().DisplayName) })
+		run("name", func() condition { return anyField(a.pick().DisplayName) })
 		run("email", func() condition { return newCondition(true, a.pick().Email) })
-		run("two-letters", func() condition { return newCondition(false, "an") })
-		run("no-match", func() condition { return newCondition(false, "qq") })
-		run("pinyin", func() condition { return newCondition(false, "wang") })
+		run("two-letters", func() condition { return anyField("an") })
+		run("no-match", func() condition { return anyField("qq") })
+		run("pinyin", func() condition { return anyField("wang") })
+		run("title", func() condition { return anyField("nurse") })
+		run("name-and-department", func() condition { return anyField(a.pick().DisplayName + " cardiology") })
+		run("ward", func() condition { return anyField("nurse ward 7") })
+		run("number", func() condition { return anyField(fmt.Sprint("030 555-", a.IntN(size))) })
 	}
 }

@@ -34,6 +34,18 @@ type peerResult struct {
 	JID   string                  `json:"jid"`
 	Text  map[person.Field]string `json:"text"`
 	Loose bool                    `json:"loose,omitempty"`
+
+	ByDetails bool `json:"by_details,omitempty"`
+}
+
+func (r peerResult) rank() rank {
+	switch {
+	case r.ByDetails:
+		return byDetails
+	case r.Loose:
+		return byWords
+	}
+	return byName
 }
 
 // UsePeers includes the users of peer clusters in searches. Call it before the router starts.
@@ -55,7 +67,7 @@ func (f *Feature) onPeers(ctx context.Context, asker jid.JID, t terms) (all []fo
 		_ = json.Unmarshal(answer, &results) // a malformed answer counts as none
 		for _, r := range results[:min(len(results), maxFound)] {
 			if j, err := jid.Parse(r.JID); err == nil && r.Text != nil && j.IsBare() && f.peers.Owns(peerID, j) && !f.r.Separated(asker, j) {
-				all = append(all, found{j.String(), r.Text, r.Loose})
+				all = append(all, found{j.String(), r.Text, r.rank()})
 			}
 		}
 		return true
@@ -76,7 +88,7 @@ func (f *Feature) answerPeer(_ context.Context, peerID string, req []byte) ([]by
 	}
 	var results []peerResult
 	for _, one := range f.local(asker.Domain, q.Terms, func(j jid.JID) bool { return f.r.Separated(asker, j) }) {
-		results = append(results, peerResult{one.jid, one.text, one.loose})
+		results = append(results, peerResult{one.jid, one.text, one.isLoose(), one.how == byDetails})
 	}
 	return json.Marshal(results)
 }

@@ -2,18 +2,19 @@ package search
 
 import (
 	"slices"
+	"strings"
 
 	"muster/internal/model/person"
 	"muster/router/stanza"
 )
 
-// pageOf returns a page of the results, and the index of its first. It pages by JID, so a user who no longer matches
-// can still be the cursor.
+// pageOf returns a page of the results, and the index of its first. A cursor is a place in their order, so a user who no
+// longer matches can still be one.
 func pageOf(all []found, p stanza.Page) ([]found, int) {
 	begin, end, size := 0, len(all), p.Size(maxPage, maxPage)
 	if p.After != "" {
 		begin = firstFrom(all, p.After)
-		if begin < len(all) && all[begin].jid == p.After {
+		if begin < len(all) && all[begin].cursor() == p.After {
 			begin++
 		}
 	}
@@ -26,11 +27,24 @@ func pageOf(all []found, p stanza.Page) ([]found, int) {
 	return all[begin:min(end, begin+size)], begin
 }
 
-func firstFrom(all []found, address string) int {
-	if at := slices.IndexFunc(all, func(f found) bool { return f.jid >= address }); at >= 0 {
-		return at
+// detailsCursor precedes the JID in the cursor of a match by details. No JID begins with it.
+const detailsCursor = "/"
+
+func (f found) cursor() string {
+	if f.how == byDetails {
+		return detailsCursor + f.jid
 	}
-	return len(all)
+	return f.jid
+}
+
+func firstFrom(all []found, cursor string) int {
+	from := found{jid: cursor}
+	if address, ok := strings.CutPrefix(cursor, detailsCursor); ok {
+		from = found{jid: address, how: byDetails}
+	}
+
+	at, _ := slices.BinarySearchFunc(all, from, inOrder)
+	return at
 }
 
 // resultSet describes a page to a client that has requested paging; nil for others.
@@ -40,7 +54,7 @@ func resultSet(p stanza.Page, shown []found, index, count int) []byte {
 	}
 	set := stanza.ResultSet{Index: index, Count: count}
 	if len(shown) > 0 {
-		set.First, set.Last = shown[0].jid, shown[len(shown)-1].jid
+		set.First, set.Last = shown[0].cursor(), shown[len(shown)-1].cursor()
 	}
 	return stanza.NewBuilder("").ResultSet(set).Bytes()
 }

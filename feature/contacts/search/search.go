@@ -1,5 +1,5 @@
-// Package search implements user search (XEP-0055) at search.example.com, over accounts and the LDAP directory. It also
-// looks up display names by JID. Package node provides the LDAP client.
+// Package search implements user search (XEP-0055) at search.example.com, over accounts, user groups and the LDAP
+// directory. It also looks up display names by JID. Package node provides the LDAP client.
 //
 // Invariants: only cluster users permitted by the setting may search; disabled users are not returned; no query returns
 // the whole directory at once; results have no duplicates; an unresponsive LDAP server delays a search by seconds, and
@@ -14,7 +14,9 @@ import (
 	"time"
 
 	"muster/auth/names"
+	"muster/feature/contacts/visible"
 	rolestate "muster/feature/identity/roles/state"
+	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -22,11 +24,9 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/router"
+	"muster/router/jobs"
 	"muster/router/stanza"
 )
-
-var who = config.Enum("search.who", "everyone", []string{"everyone", "administrators", "nobody"}, config.Cluster,
-	"Who may search for users by name or email address from a client (XEP-0055).")
 
 var withDirectory = config.Bool("search.directory", true, config.Cluster,
 	"Include the LDAP directory in user searches. Requires ldap.servers and ldap.base.")
@@ -50,9 +50,11 @@ type Feature struct {
 	r         *router.Router
 	directory Directory
 	peers     Peers
+	sources   []Source
 
 	aliases names.Index
 	index   index
+	groups  visible.Groups
 	limiter limiter
 
 	ldapLookups chan struct{} // semaphore
@@ -73,7 +75,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.directory = router.Part[Directory](reg.Env())
 	f.r = reg.Router()
 	serves, domains := f.r.Subdomains(func() string {
-		if f.r.Live().String(who) == "nobody" {
+		if f.r.Live().String(visible.Who) == "nobody" {
 			return ""
 		}
 		return "search"
@@ -83,14 +85,27 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(scope, stanza.NSSearch, "query", f.handle)
 	reg.HandleIQ(scope, nsNames, "names", f.handleNames)
 	reg.Advertise(scope, stanza.NSSearch)
+	reg.HandleIQ(scope, visible.NS, "group", f.handleGroup)
+	f.groups.Use(func() fsm.Reader { return f.r.State() })
 	reg.OnReload(f.index.invalidate)
+	reg.OnReload(f.groups.Invalidate)
+	reg.Schedule(router.Job{Name: "search-index", Where: jobs.EveryNode, Paced: true, Tables: append(visible.Tables(), indexed...), Step: f.prepare})
 	return nil
+}
+
+// prepare builds and updates the index ahead of the searches.
+func (f *Feature) prepare(context.Context) (more bool, err error) {
+	if f.r.Live().String(visible.Who) != "nobody" {
+		f.index.refresh(f.r.State())
+		f.groups.All()
+	}
+	return false, nil
 }
 
 // MayFind reports whether somebody may search for people.
 func (f *Feature) MayFind(asker jid.JID) bool {
 	u, known := user.Get(f.r.State(), asker.Bare().String())
-	switch f.r.Live().String(who) {
+	switch f.r.Live().String(visible.Who) {
 	case "everyone":
 		return known || f.r.IsMeshUser(asker.Bare())
 	case "administrators":
@@ -146,12 +161,18 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 	page := stanza.ReadPage(query).Trimmed()
 	f.answer(c, iq, func(ctx context.Context) []byte {
 		all := f.find(ctx, iq.From, wanted)
+		var groups []byte
+		if query.Find(visible.NS, "groups") != nil {
+			groups = f.renderGroups(iq.From, wanted)
+		} else {
+			all = f.withMembers(all, iq.From, wanted)
+		}
 		if !page.Requested {
 			all = truncate(all, maxPage)
 		}
 
 		shown, index := pageOf(all, page)
-		return render(shown, asForm, resultSet(page, shown, index, len(all)))
+		return render(shown, asForm, append(resultSet(page, shown, index, len(all)), groups...))
 	})
 }
 
@@ -166,6 +187,9 @@ func (f *Feature) answer(c *router.Ctx, iq *stanza.Packet, result func(context.C
 		}
 	})
 }
+
+// anyFieldName is the field whose words are also looked for in titles, departments, phone numbers and groups.
+const anyFieldName = "nick"
 
 // terms are what the fields have to contain, in lower case.
 type terms map[string]string
@@ -196,7 +220,7 @@ func read(query *stanza.Element) (t terms, asForm bool) {
 	return t, x != nil
 }
 
-const instructions = "Enter part of a name or an email address."
+const instructions = "Enter part of a name or an email address. The field Name also finds titles, departments, phone numbers and the members of groups."
 
 // form says what can be asked for.
 func form() []byte {

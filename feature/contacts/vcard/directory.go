@@ -2,10 +2,12 @@ package vcard
 
 import (
 	"context"
+	"maps"
 	"slices"
 	"time"
 
 	rosterstate "muster/feature/contacts/roster/state"
+	details "muster/feature/identity/details/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/internal/model/person"
@@ -35,11 +37,23 @@ func (*Feature) Node() string { return "urn:xmpp:vcard4" }
 // Completes implements pubsub.Completer: it reports whether asker sees what the directory knows of owner.
 func (f *Feature) Completes(owner, asker jid.JID) bool {
 	r := f.r.State()
-	if f.directory == nil || owner == asker || f.r.Live().String(fromDirectory) == "off" || !f.r.IsMeshUser(asker) {
+	if owner == asker || !f.r.IsMeshUser(asker) || !f.readsLDAP() && f.ownDetails(owner).IsEmpty() {
 		return false
 	}
 	item, _ := rosterstate.Get(r, owner, asker)
 	return item.Known() || f.search.MayFind(asker)
+}
+
+func (f *Feature) readsLDAP() bool {
+	return f.directory != nil && f.r.Live().String(fromDirectory) != "off"
+}
+
+// ownDetails returns the details that an administrator has set.
+func (f *Feature) ownDetails(owner jid.JID) details.Details {
+	if d := details.Get(f.r.State(), owner.String()); !d.FromLDAP {
+		return d
+	}
+	return details.Details{}
 }
 
 // Complete implements pubsub.Completer.
@@ -51,8 +65,14 @@ func (f *Feature) Complete(ctx context.Context, owner jid.JID, published []byte)
 func (f *Feature) complete(ctx context.Context, owner jid.JID, card []byte, as *form) []byte {
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
-	known, ok := f.directory.Card(ctx, owner)
-	if !ok {
+	known := person.Card{Who: owner, Text: map[person.Field]string{}}
+	if f.readsLDAP() {
+		listed, _ := f.directory.Card(ctx, owner) // empty if there is none
+		known.Photo = listed.Photo
+		maps.Copy(known.Text, listed.Text)
+	}
+	f.ownDetails(owner).Fill(known.Text)
+	if len(known.Text)+len(known.Photo) == 0 {
 		return card
 	}
 	theirs, err := stanza.ParseElement(as.write(&known))

@@ -110,6 +110,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(callUserSync, f.answerUserSync)
 	reg.Schedule(f.groupsJob())
 	reg.Schedule(f.accountsJob())
+	reg.Schedule(f.detailsJob())
 	reg.OnCallNode(callSessions, f.unavailableUsers)
 	reg.OnCallNode(callUnknown, f.answerUnknown)
 	reg.OnCallNode(callIDsWithheld, f.answerIDsWithheld)

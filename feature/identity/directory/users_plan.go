@@ -26,6 +26,7 @@ type userPlan struct {
 	accounts  map[string]user.User
 	byID      map[string]*person.Entry
 	byJID     map[string]*person.Entry // nil value: several entries have the name
+	entryOf   map[string]*person.Entry // of the accounts, by JID
 
 	lostIDs bool // LDAP withholds the IDs that accounts have recorded, so a new name may be a rename
 }
@@ -33,6 +34,7 @@ type userPlan struct {
 // planUsers compares LDAP with the accounts in the given domains.
 func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan {
 	pl := &userPlan{targets: map[string]string{}, accounts: map[string]user.User{}, byID: map[string]*person.Entry{}, byJID: map[string]*person.Entry{}}
+	pl.entryOf = map[string]*person.Entry{}
 	byName, domain := setMatchByName.Get(r, 0), strings.ToLower(setUsersDomain.Get(r, 0))
 	for i := range entries {
 		e := &entries[i]
@@ -65,7 +67,7 @@ func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan
 		if e == nil || !u.FollowsDirectory() {
 			continue
 		}
-		hasAccount[e] = true
+		hasAccount[e], pl.entryOf[name] = true, e
 		if p, ok := cucm.Get(r, name); !u.Locked && (!ok || p.Gone != "") {
 			pl.follow(u, e, domain)
 		}

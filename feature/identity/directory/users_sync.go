@@ -124,6 +124,13 @@ func (s *syncRun) apply(ctx context.Context) error {
 			return err
 		}
 	}
+	current := pl
+	if len(pl.creations) > 0 {
+		current = s.plan() // with the new accounts
+	}
+	if err := s.writeDetails(ctx, current); err != nil {
+		return err
+	}
 	if len(pl.targets) > 0 {
 		return fault.New(fault.Unavailable, "directory.users", "", textUsersRenamesPending.Text(len(pl.targets)))
 	}

@@ -3,14 +3,11 @@ package bots
 import (
 	"context"
 	"fmt"
-	"math"
-	"math/rand/v2"
-	"time"
 
 	"muster/feature/identity/bots/state"
-	"muster/feature/messaging/archive"
-	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/notice"
 	roomstate "muster/feature/messaging/rooms/state"
+	"muster/feature/records/capture"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -66,18 +63,9 @@ func (f *Feature) ownersOf(c *state.Credential) (owners []jid.JID) {
 
 // notify sends a chat message from the server, unless the user got one on this topic within message.KeyRetention.
 func (f *Feature) notify(ctx context.Context, to jid.JID, topic, text string) error {
-	key := digest("notice " + topic + " " + to.String())[:16]
-	once := &message.Idempotency{Id: fmt.Sprintf("webhook-%x", rand.Uint64()), Key: key, Digest: key}
-	if earlier, err := message.Earlier(f.r.Messages(), once, time.Now()); earlier != nil || err != nil {
+	entry, err := notice.Entry(f.r, to, topic, stanza.NewBuilder("").TextElement("body", "", text).Bytes())
+	if entry == nil {
 		return err
 	}
-	p := stanza.WithInner(stanza.KindMessage, stanza.TypeChat, once.Id, jid.JID{Domain: to.Domain}, to, stanza.NewBuilder("").TextElement("body", "", text).Bytes())
-	results, err := f.r.MessageLog().Propose(ctx, message.PutEntry(message.Put{
-		From: to.Domain, To: to.String(), XML: p.AppendTo(nil), SenderID: rand.Uint64(), RecipientID: rand.Uint64(),
-		KeepReceived: archive.Keeps(f.r.Live(), f.r.State(), to, p.From), Limit: math.MaxInt32, Idempotency: once,
-	}))
-	if err != nil {
-		return err
-	}
-	return results[0].Err
+	return capture.Write(ctx, f.r, entry)
 }

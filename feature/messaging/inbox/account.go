@@ -129,7 +129,7 @@ func (a *account) member(room *rooms.Readable, at time.Time) mention.User {
 			nicks[i] = jid.Unescape(held.Local)
 		}
 	}
-	return mention.User{JID: held, OccupantID: room.OccupantID, Names: append(nicks, a.displayName)}
+	return mention.User{JID: held, OccupantID: room.OccupantID, Names: append(nicks, a.displayName), State: a.control}
 }
 
 // wrote reports whether the user is the author of a room's message. The room's archive keeps the JID from before a rename.

@@ -2,7 +2,7 @@
 // reply (XEP-0461) or a name in its text.
 //
 // Callers: rooms enforce the permission to mention everybody; the conversation list and push notifications match users.
-// Invariant: only an element that the room has let through mentions everybody, never the text alone.
+// Invariant: only an element that the room has let through mentions everybody or a user group, never the text alone.
 package mention
 
 import (
@@ -13,6 +13,8 @@ import (
 
 	"mellium.im/xmpp/uri"
 
+	groups "muster/feature/identity/groups/state"
+	"muster/fsm"
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
 	"muster/router/stanza"
@@ -31,6 +33,8 @@ type User struct {
 	OccupantID string   // may be empty
 	Names      []string // nicknames and display name; empty ones are ignored
 	Present    bool     // @here applies
+
+	State fsm.Reader // of the control log, for the user's groups; nil: in none
 }
 
 // Message is what a message mentions, parsed once for all members of its room.
@@ -46,6 +50,7 @@ type target struct {
 	jid        jid.JID // real or occupant JID; zero if missing or malformed
 	occupantID string
 	everybody  bool
+	userGroup  string // public ID
 	noPing     bool
 	activeOnly bool
 }
@@ -66,6 +71,9 @@ func Parse(p *stanza.Packet, roomNames func() []string) *Message {
 			el := p.Element(ch)
 			group := el.Attr("mentions")
 			t := target{everybody: group == channel, noPing: el.Find(nsMentions, "noping") != nil, activeOnly: el.Find(nsMentions, "active") != nil}
+			if id, ok := strings.CutPrefix(group, groupPrefix); ok {
+				t.userGroup = id
+			}
 			if group == "" {
 				t.jid, _ = jid.Parse(el.Attr("jid"))
 				t.occupantID = el.Attr("occupantid")
@@ -115,6 +123,9 @@ func (u User) In(m *Message) bool {
 		if t.everybody && !quiet || u.OccupantID != "" && t.occupantID == u.OccupantID || u.hasJID(t.jid, m.room) {
 			return !quiet
 		}
+		if t.userGroup != "" && u.State != nil && groups.HasPublicID(u.State, u.JID.String(), t.userGroup) {
+			return true
+		}
 	}
 	if m.explicit {
 		return slices.ContainsFunc(u.Names, m.text.HasWholeName)
@@ -146,12 +157,8 @@ func Enforce(p *stanza.Packet, permitted bool) *stanza.Packet {
 	if bytes.IndexByte(p.Inner, '@') < 0 || slices.ContainsFunc(p.Children, isGroup) {
 		return p
 	}
-	var all, here bool
-	for i, part := range strings.Split(unquoted(bodyOf(p)), "`") {
-		if i%2 == 0 { // outside code
-			all, here = all || namematch.HasWord(part, "@all"), here || namematch.HasWord(part, "@here")
-		}
-	}
+	text := ownWords(p)
+	all, here := namematch.HasWord(text, "@all"), namematch.HasWord(text, "@here")
 	if !all && !here {
 		return p
 	}

@@ -326,7 +326,7 @@ func (f *Feature) concerns(m roomMessage, who member, nick string) bool {
 	}
 
 	account, _ := user.Get(f.r.State(), who.jid.String())
-	return encrypted(m.p) || mentions(m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local), account.DisplayName)
+	return encrypted(m.p) || mentions(f.r.State(), m.mentions, who.jid, nick, who.nick, jid.Unescape(who.jid.Local), account.DisplayName)
 }
 
 // roomLevel returns which messages of a room wake a user's apps.
@@ -349,6 +349,6 @@ func (f *Feature) roomLevel(u, room jid.JID, membersOnly, manyMembers bool) want
 }
 
 // mentions reports whether a message mentions a user. The first name is the nickname in use, and empty if the user has not joined.
-func mentions(m *mention.Message, who jid.JID, names ...string) bool {
-	return mention.User{JID: who, Names: names, Present: len(names) > 0 && names[0] != ""}.In(m)
+func mentions(r fsm.Reader, m *mention.Message, who jid.JID, names ...string) bool {
+	return mention.User{JID: who, Names: names, Present: len(names) > 0 && names[0] != "", State: r}.In(m)
 }

@@ -30,7 +30,7 @@ func TestMentions(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if got := mentions(mention.Parse(p, nil), jid.MustParse("alice@example.com"), "Ali Lee", "", "alice"); got != want {
+		if got := mentions(nil, mention.Parse(p, nil), jid.MustParse("alice@example.com"), "Ali Lee", "", "alice"); got != want {
 			t.Errorf("%s mentions alice: %v", inner, got)
 		}
 	}

@@ -22,6 +22,14 @@ func IsOriginal(p *stanza.Packet) bool {
 	return hasText(p) && childID(p, stanza.NSCorrect, "replace") == ""
 }
 
+// CorrectedID returns the ID of the message whose text a stanza replaces; "" if it is no correction.
+func CorrectedID(p *stanza.Packet) string {
+	if !hasText(p) {
+		return ""
+	}
+	return childID(p, stanza.NSCorrect, "replace")
+}
+
 // IsRetraction reports whether a stanza retracts a message.
 func IsRetraction(p *stanza.Packet) bool {
 	return p.Kind == stanza.KindMessage && !p.IsError() && retractedID(p) != ""

@@ -47,6 +47,7 @@ type access struct {
 	closed      bool              // the user group that the room belongs to is gone
 	walled      bool              // an ethical wall separates the user from an owner or occupant
 	invited     bool              // a federated user with a stored invitation
+	poster      bool              // named in a room for announcements
 	outsider    bool              // a federated user, and the room is not opened to federation
 }
 
@@ -125,7 +126,7 @@ func (r *room) access(c *router.Ctx, who jid.JID) access {
 	bare := who.Bare()
 	a := access{config: r.config, affiliation: r.person(c, who).Affiliation, personal: r.personal(c, who),
 		locked: r.locked && bare != r.founder, closed: r.closed}
-	a.walled = r.walled(c, who, a.personal)
+	a.walled, a.poster = r.walled(c, who, a.personal), r.isPoster(c, who)
 	if s := r.seats[who]; s != nil {
 		a.role = s.who.role
 	} else if own := r.users[bare]; len(own) > 0 {
@@ -200,7 +201,7 @@ func (r *room) joinRole(a access) role {
 	if a.role == visitor && a.affiliation < state.Admin {
 		return visitor
 	}
-	return r.roleFor(a.affiliation)
+	return r.roleOf(a.affiliation, a.poster)
 }
 
 // historyLimit returns the maximum number of history messages on join. A client may exceed

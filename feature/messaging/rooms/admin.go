@@ -200,6 +200,8 @@ func (r *room) grant(c *router.Ctx, from jid.JID, item *stanza.Element) (func(c 
 		return nil, stanza.NewError(stanza.NotAllowed, "room admins and owners are always moderators")
 	case (as == moderator || o.role == moderator && as != noRole) && by < state.Admin:
 		return nil, stanza.NewError(stanza.NotAllowed, "only room admins and owners may grant or revoke the moderator role")
+	case as > visitor && !r.mayPost(c, o):
+		return nil, stanza.NewError(stanza.NotAllowed, textOnlyPosters)
 	}
 	reason, actor := item.Find(stanza.NSMUCAdmin, "reason").Text(), ""
 	if at != nil {
@@ -339,6 +341,8 @@ func (r *room) reconfigured(c *router.Ctx) {
 		switch {
 		case !r.occupantAccess(o).may(toStay):
 			r.expel(c, o, event{codes: []int{membersOnly}})
+		case r.config.Announcements != old.Announcements:
+			r.reviewVoice(c, o)
 		case r.config.Moderated != old.Moderated && o.is < state.Member && o.role < moderator && o.role != r.roleFor(o.is):
 			o.role = r.roleFor(o.is)
 			r.show(c, o, event{}, nil)

@@ -36,6 +36,8 @@ func ModeratorsMentionAll(cfg *state.Config) bool { return moderator.granted(cfg
 // WhyNoPosts returns why a local bot cannot post in a room; "" if its affiliation allows it.
 func WhyNoPosts(r fsm.Reader, room state.Room, bot jid.JID) string {
 	switch is := state.PersonOf(r, room.JID, bot).Affiliation; {
+	case room.Config.Announcements && is < state.Admin && !state.IsPoster(r, room.JID, bot):
+		return textBotNoPoster.Text(bot, room.JID, room.JID, bot)
 	case is >= state.Member:
 		return ""
 	case is == state.Outcast, room.Config.MembersOnly, room.Config.Moderated, room.Config.Password != "":
@@ -45,6 +47,8 @@ func WhyNoPosts(r fsm.Reader, room state.Room, bot jid.JID) string {
 }
 
 var textNoPosts = phrase.New("room.no-posts", "%s may not post in %s, so every request would be refused. Make the bot a member: muster room affiliation %s %s member")
+
+var textBotNoPoster = phrase.New("room.bot-no-poster", "%s may not post in %s, which is for announcements. Name the bot as a poster: muster room add-poster %s %s")
 
 type postRequest struct {
 	Post
@@ -76,7 +80,7 @@ func (r *room) post(c *router.Ctx, q *question, post Post, done func(error)) {
 	}
 	p := q.packet
 	a := r.access(c, p.From)
-	if a.role = r.roleFor(a.affiliation); a.affiliation >= state.Member {
+	if a.role = r.roleOf(a.affiliation, a.poster); a.affiliation >= state.Member {
 		a.password = r.config.Password // a bot has no way to supply it
 	}
 	if a.walled {
@@ -96,7 +100,7 @@ func (r *room) post(c *router.Ctx, q *question, post Post, done func(error)) {
 	// An ID of its own keeps the creator's clients from correcting the message or taking it for theirs.
 	id := r.occupantID(c, jid.JID{Local: post.Identity, Domain: r.jid.Domain})
 	content := mention.Enforce(r.sanitize(p), a.role.granted(r.config.MentionAll) || post.ModeratorMentions && ModeratorsMentionAll(r.config))
-	inner := stanza.NewBuilder("").Raw(content.Inner).Leaf("bot", stanza.NSBot).Leaf("occupant-id", nsOccupantID, "id", id).Bytes()
+	inner := stanza.NewBuilder("").Raw(r.announced(content).Inner).Leaf("bot", stanza.NSBot).Leaf("occupant-id", nsOccupantID, "id", id).Bytes()
 	out := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, p.ID, from, r.jid, inner)
 	r.recordOccupants(c)
 	r.commit(c, out, message.Put{From: p.From.Bare().String(), Idempotency: post.Idempotency, Record: r.attachment(out, p.From, q.key)}, done)

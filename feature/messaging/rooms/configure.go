@@ -26,6 +26,9 @@ func (f *Feature) opConfigure(ctx context.Context, q *roomsapi.RoomConfigure) (*
 	if err := applyOptions(cfg, q); err != nil {
 		return nil, err
 	}
+	if err := checkAnnouncements(f.r.State(), cfg); err != nil {
+		return nil, err
+	}
 	if err := f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent))})); err != nil {
 		return nil, err
 	}

@@ -8,6 +8,8 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/feature/contacts/visible"
+	acks "muster/feature/messaging/acknowledgements/state"
 	"muster/feature/messaging/archive"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
@@ -115,6 +117,10 @@ func (r *room) request(c *router.Ctx, iq *stanza.Packet) {
 		r.history(c, iq)
 	case stanza.NSPubSub:
 		r.pins(c, iq, el)
+	case nsAcknowledge:
+		r.acknowledgements(c, iq, el)
+	case visible.NS:
+		r.suggestGroups(c, iq, el)
 	case stanza.NSCommands:
 		r.command(c, iq, el)
 	default:
@@ -180,7 +186,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	features := []string{stanza.NSMUC, stanza.NSDiscoInfo, stanza.NSDiscoItems, stanza.NSPing, stanza.NSVCard, stanza.NSRegister, stanza.NSCommands, stanza.NSStanzaID,
 		nsOccupantID, nsSelfPing, nsStableID, nsRequest, nsModerate, nsRetract, nsVersions, nsHats,
 		yes(cfg.Hidden, "muc_hidden", "muc_public"), yes(cfg.MembersOnly, "muc_membersonly", "muc_open"),
-		yes(cfg.Moderated, "muc_moderated", "muc_unmoderated"), yes(cfg.Anonymous, "muc_semianonymous", "muc_nonanonymous"),
+		yes(cfg.Moderated || cfg.Announcements, "muc_moderated", "muc_unmoderated"), yes(cfg.Anonymous, "muc_semianonymous", "muc_nonanonymous"),
 		yes(cfg.Password != "", "muc_passwordprotected", "muc_unsecured"), yes(cfg.Persistent, "muc_persistent", "muc_temporary")}
 	if !cfg.Unlogged {
 		features = append(features, stanza.NSMAM, stanza.NSMAM+"#extended")
@@ -190,6 +196,15 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	}
 	if cfg.MembersOnly && who.may(toRead) && state.HasManyMembers(c.State(), r.jid) {
 		features = append(features, featureManyMembers)
+	}
+	if cfg.Announcements {
+		features = append(features, featureAnnouncements)
+	}
+	if who.may(toRead) && acks.Count(c.Messages(), r.jid.String()) > 0 {
+		features = append(features, featureRequests)
+	}
+	if checkDepartments(c.State()) == nil {
+		features = append(features, nsAcknowledge)
 	}
 	features = append(features, nsPins)
 	for _, f := range features {

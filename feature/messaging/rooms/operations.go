@@ -32,6 +32,9 @@ func (f *Feature) Operations() []operation.Operation {
 		roomsapi.OpAffiliation.Handle(f.opAffiliation),
 		roomsapi.OpAddGroup.Handle(f.opAddGroup),
 		roomsapi.OpRemoveGroup.Handle(f.opRemoveGroup),
+		roomsapi.OpAddPoster.Handle(f.opAddPoster),
+		roomsapi.OpRemovePoster.Handle(f.opRemovePoster),
+		roomsapi.OpAcknowledgements.Handle(f.opAcknowledgements),
 		roomsapi.OpFederation.Handle(f.opFederation),
 	}
 }
@@ -130,6 +133,7 @@ func (f *Feature) opShow(_ context.Context, q *roomsapi.RoomName) (*roomsapi.Roo
 	out := &roomsapi.RoomDetails{Room: q.Room, Options: shownOptions(r.Config), Subject: r.Subject.Text, Password: r.Config.Password != "",
 		Federated: r.Federated, Invited: r.Invited, Created: r.Created, Affiliations: []roomsapi.RoomPerson{}}
 	out.BelongsTo, out.Closed = r.OwningGroup.GetName(), r.OwningGroup.GetClosed()
+	out.Posters = posterNames(f.r.State(), room)
 	out.Groups = groups.Names(f.r.State(), state.GroupsOf(f.r.State(), room))
 	for _, p := range state.People(f.r.State(), room) {
 		out.Affiliations = append(out.Affiliations, roomsapi.RoomPerson{JID: p.JID, Affiliation: p.Affiliation.String(), Nickname: p.Nick})
@@ -183,6 +187,9 @@ func (f *Feature) opCreate(ctx context.Context, q *roomsapi.RoomNew) (*roomsapi.
 	}
 	cfg := newConfig(f.r.Live())
 	if err := applyToNew(cfg, q); err != nil {
+		return nil, err
+	}
+	if err := checkAnnouncements(f.r.State(), cfg); err != nil {
 		return nil, err
 	}
 

@@ -20,7 +20,7 @@ func (r *room) owner(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 	case who.Affiliation < state.Owner:
 		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only owners of the room may do that"))
 	case iq.Type == stanza.TypeGet:
-		c.Reply(iq.Result(r.configForm(c)))
+		c.Reply(iq.Result(r.configForm(c, iq.From)))
 	case end != nil:
 		r.destroy(c, iq, end)
 	case x == nil:

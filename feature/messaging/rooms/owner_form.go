@@ -30,7 +30,7 @@ const (
 var choiceLabels = map[string]string{"anyone": "Everybody", "participants": "Participants and moderators", "moderators": "Moderators", "none": "Nobody"}
 
 // configForm renders the configuration for an owner.
-func (r *room) configForm(c *router.Ctx) []byte {
+func (r *room) configForm(c *router.Ctx, owner jid.JID) []byte {
 	cfg := r.config
 	b := stanza.NewBuilder("").Open("query", stanza.NSMUCOwner).Open("x", stanza.NSData, "type", "form")
 	b.TextElement("title", "", "Room "+r.jid.Local)
@@ -49,6 +49,7 @@ func (r *room) configForm(c *router.Ctx) []byte {
 	field(b, "text-single", prefix+"pubsub", "Publish-subscribe node of the room, such as xmpp:alice@example.com?;node=plans", cfg.Pubsub)
 	field(b, "jid-multi", prefix+"roomadmins", "Administrators", r.holders(c, state.Admin)...)
 	field(b, "jid-multi", prefix+"roomowners", "Owners", r.holders(c, state.Owner)...)
+	r.writePosters(c, b, owner)
 	return b.Bytes()
 }
 
@@ -117,6 +118,13 @@ func (r *room) read(c *router.Ctx, form stanza.Form, by jid.JID) (ch state.Chang
 	if refusal := cmp.Or(readPassword(cfg, form), readOtherFields(cfg, form)); refusal != nil {
 		return ch, refusal
 	}
+	if ch.Posters, refusal = r.readPosters(c, form, by); refusal != nil {
+		return ch, refusal
+	}
+	if err := checkDepartments(c.State()); err != nil && (cfg.Announcements || len(ch.Posters) > 0) {
+		return ch, stanza.FromFault(err)
+	}
+
 	ch.People, refusal = r.readPeople(c, form, by)
 	return ch, refusal
 }

@@ -115,7 +115,12 @@ func (r *room) review(c *router.Ctx, o *occupant, reason string) {
 		if o.is >= state.Admin || was >= state.Admin || o.role == visitor && o.is > was {
 			o.role = r.roleFor(o.is)
 		}
+		if r.config.Announcements {
+			o.role = r.roleOf(o.is, a.poster)
+		}
 		r.show(c, o, event{reason: reason}, nil)
+	case r.config.Announcements:
+		r.reviewVoice(c, o)
 	}
 }
 

@@ -3,6 +3,8 @@ package rooms
 import (
 	"slices"
 
+	"muster/feature/contacts/visible"
+	"muster/feature/messaging/mention"
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
@@ -16,9 +18,9 @@ const (
 
 // sanitize removes the elements that only the room may send from an occupant's message or presence.
 func (r *room) sanitize(p *stanza.Packet) *stanza.Packet {
-	return p.Without(func(ch *stanza.Child) bool {
+	return mention.WithoutUserGroups(p).Without(func(ch *stanza.Child) bool {
 		switch ch.Space {
-		case stanza.NSMUC, stanza.NSMUCUser, stanza.NSMAM, stanza.NSBot, nsOccupantID, nsHats, nsRooms, nsVersions, stanza.NSAttendance, nsModerate, nsOldModerate:
+		case stanza.NSMUC, stanza.NSMUCUser, stanza.NSMAM, stanza.NSBot, nsOccupantID, nsHats, nsRooms, nsVersions, stanza.NSAttendance, nsModerate, nsOldModerate, nsAcknowledge, visible.NS:
 			return true
 		case stanza.NSStanzaID:
 			return ch.Local == "stanza-id"

@@ -3,6 +3,7 @@ package composed
 import (
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
+	"muster/feature/contacts/following"
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
 	"muster/internal/phrase"
@@ -86,7 +87,7 @@ func (t tracer) subscription(watcher jid.JID) string {
 	listed := own.Sub.HasTo() || !t.router.IsLocal(watcher)
 
 	switch {
-	case listed && theirs.Sub.HasFrom():
+	case listed && theirs.Sub.HasFrom(), following.Watches(t.router.State(), watcher, t.contact):
 		return ""
 	case theirs.PendingIn:
 		return textPending.Text()

@@ -37,11 +37,13 @@ const (
 	Call            Type = "call"           // a Jingle call, recorded when it ends
 	StoppedByWall   Type = "stopped-wall"   // an attempt that was not delivered
 	StoppedByPolicy Type = "stopped-policy" // likewise, by the compliance server or for lack of one
+
+	Acknowledgement Type = "acknowledgement" // a reader of a room's message has pressed Acknowledge
 )
 
 // Types lists all types.
 var Types = []Type{Chat, Groupchat, Private, Correction, Retraction, Moderation, Receipt, Join, Leave, Upload, Download,
-	History, Publish, Call, StoppedByWall, StoppedByPolicy}
+	History, Publish, Call, StoppedByWall, StoppedByPolicy, Acknowledgement}
 
 // Record is one recorded event.
 type Record struct {
@@ -195,6 +197,15 @@ func Append(tx *fsm.Tx, attachment, xml []byte, senderID, recipientID string) er
 	}
 	pb.Xml, pb.Archive, pb.SenderId, pb.RecipientId, pb.Time, pb.Once = xml, tx.Number(), senderID, recipientID, 0, nil
 	return insertAt(tx, tx.Number(), &pb)
+}
+
+// ApplyEvent applies the body of an EventEntry within the transaction of another entry.
+func ApplyEvent(tx *fsm.Tx, body []byte) error {
+	var pb compliancepb.Record
+	if err := (&log.Entry{Kind: log.ComplianceRecord, Body: body}).Unmarshal(&pb); err != nil {
+		return err
+	}
+	return record(tx, &pb)
 }
 
 func record(tx *fsm.Tx, pb *compliancepb.Record) error {

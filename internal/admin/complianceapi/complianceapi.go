@@ -81,7 +81,7 @@ type NewExport struct {
 	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
 	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
 	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
+	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, acknowledgement, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
 	Files       bool     `json:"files" label:"Include uploaded files" help:"Include the uploaded files that the records refer to, and matching deleted uploads that are under a legal hold."`
 	Reason      string   `json:"reason" label:"Reason" help:"Reason for the export, shown to the approver."`
 }
@@ -289,7 +289,7 @@ type Search struct {
 	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
 	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
 	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
+	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, acknowledgement, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
 	Limit       int      `json:"limit" label:"Maximum number" help:"Maximum number of records, up to 1000 (default: 50)."`
 	After       string   `json:"after" label:"Continue after" help:"Paging token for more results: the field next of the previous result."`
 }

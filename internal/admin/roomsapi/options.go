@@ -20,6 +20,8 @@ type Options[Switch, Number any] struct {
 
 	Moderated Switch `json:"moderated" label:"Moderated room" help:"Require a moderator to grant voice to non-members." form:"muc#roomconfig_moderatedroom" stored:"moderated"`
 
+	Announcements Switch `json:"announcements" label:"Room for announcements" help:"Let only owners, admins and named posters post, and alert everybody to each post." form:"{urn:muster:rooms}announcements" stored:"announcements"`
+
 	Anonymous Switch `json:"anonymous" label:"Real JIDs visible to moderators only" help:"Show occupants' real JIDs to moderators only." form:"muc#roomconfig_whois" stored:"anonymous"`
 
 	Archive Switch `json:"archive" label:"Occupants can read the message archive" help:"Let occupants read the room's message archive (MAM)." form:"muc#roomconfig_enablelogging" stored:"!unlogged"`

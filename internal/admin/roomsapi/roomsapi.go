@@ -110,10 +110,11 @@ type RoomDetails struct {
 	Subject      string       `json:"subject"`
 	Password     bool         `json:"password"`
 	Federated    bool         `json:"federated"`
-	Invited      []string     `json:"invited,omitempty"`    // federated users
-	Groups       []string     `json:"groups,omitempty"`     // user groups whose members are members
-	BelongsTo    string       `json:"belongs_to,omitempty"` // the user group of rooms.for_groups
-	Closed       bool         `json:"closed,omitempty"`     // that group is gone
+	Invited      []string     `json:"invited,omitempty"`                 // federated users
+	Groups       []string     `json:"groups,omitempty"`                  // user groups whose members are members
+	Posters      []string     `json:"posters,omitempty" label:"Posters"` // of announcements: JIDs, and group:NAME
+	BelongsTo    string       `json:"belongs_to,omitempty"`              // the user group of rooms.for_groups
+	Closed       bool         `json:"closed,omitempty"`                  // that group is gone
 	Created      time.Time    `json:"created"`
 	Affiliations []RoomPerson `json:"affiliations"`
 }

@@ -27,13 +27,13 @@ func Words(text string) []string {
 	return strings.FieldsFunc(text, func(r rune) bool { return unicode.IsSpace(r) || r == ',' || r == '・' || r == '·' })
 }
 
-// maxTerms bounds the work of one search. No name has more words.
-const maxTerms = 8
+// MaxTerms bounds the work of one search. No name has more words.
+const MaxTerms = 8
 
 // Terms returns the words of a directory search, or the whole phrase if they are too many or all too short.
 func Terms(phrase string) []string {
 	words := Words(phrase)
-	if len(words) > maxTerms || !slices.ContainsFunc(words, Specific) {
+	if len(words) > MaxTerms || !slices.ContainsFunc(words, Specific) {
 		return []string{phrase}
 	}
 	return words

@@ -94,7 +94,8 @@ type Entry struct {
 	DN          string
 	JIDs        []jid.JID // with which the entry's user could log in
 	Name, Email string
-	UnreadName  string // the attribute with the user name, if the server withholds it
+	Text        map[Field]string // with the title, the department and the phone numbers
+	UnreadName  string           // the attribute with the user name, if the server withholds it
 }
 
 // AccessStep is the step of the LDAP connection test that reports unreadable attributes. It does not fail the test.

@@ -79,6 +79,7 @@ type Item struct {
 	Request   []byte // the contact's complete request; empty without PendingIn
 	Revision  uint64 // roster version of the item's last change
 	Hidden    bool   // only a request: not part of the roster that clients see
+	Followed  bool   // it is in a group that the user follows; never stored
 }
 
 // State returns the item's subscription state.
@@ -88,7 +89,7 @@ func (i Item) State() State {
 
 // Known reports whether the roster's owner may learn the contact's name: one of the two let the other
 // see presence, or the contact asked for it. An address that was only written down tells nothing.
-func (i Item) Known() bool { return i.Sub != None || i.PendingIn }
+func (i Item) Known() bool { return i.Sub != None || i.PendingIn || i.Followed }
 
 // SetEntry creates or replaces name and groups of a contact; its subscription stays.
 func SetEntry(user, contact jid.JID, name string, groups []string) *log.Entry {

@@ -199,10 +199,9 @@ func renameInRosters(tx *fsm.Tx, from, to string) {
 func project(tx *fsm.Tx, id string, row *groupspb.GroupRow) {
 	old, _ := RosterOf(tx, id)
 	next := Roster{ID: id, Name: row.Name}
-	shown := func(m Member) bool { return !m.Restricted && !m.Disabled && user.Exists(tx, m.JID) }
 	collect := func(nested bool) (all []string) {
 		EachMember(tx, id, "", func(m Member) bool {
-			if (nested || len(m.Path) == 0 && !m.Primary) && shown(m) {
+			if (nested || len(m.Path) == 0 && !m.Primary) && ShowsInRosters(tx, m) {
 				all = append(all, m.JID)
 			}
 			return len(all) <= MaxRosterMembers
@@ -215,13 +214,24 @@ func project(tx *fsm.Tx, id string, row *groupspb.GroupRow) {
 		}
 	}
 	if row.Oversized = len(next.Members) > MaxRosterMembers; row.Oversized {
-		next.Members = slices.DeleteFunc(slices.Clone(old.Members), func(who string) bool {
-			m, ok := MemberOf(tx, id, who)
-			return !ok || !shown(m)
-		})
+		next.Members = stillShown(tx, id, old.Members)
 	}
 	next.Members = slices.DeleteFunc(next.Members, func(who string) bool { return !old.Has(who) && InMaxRosters(tx, who) })
 	replace(tx, &old, &next)
+	projectView(tx, id, row)
+}
+
+// ShowsInRosters reports whether a member is a local user who may appear in rosters.
+func ShowsInRosters(r fsm.Reader, m Member) bool {
+	return !m.Restricted && !m.Disabled && user.Exists(r, m.JID)
+}
+
+// stillShown returns those of some users who are members of a group and may appear in rosters.
+func stillShown(r fsm.Reader, id string, users []string) []string {
+	return slices.DeleteFunc(slices.Clone(users), func(who string) bool {
+		m, ok := MemberOf(r, id, who)
+		return !ok || !ShowsInRosters(r, m)
+	})
 }
 
 // InMaxRosters reports whether a user's roster can show no further group.

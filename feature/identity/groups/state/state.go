@@ -34,7 +34,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/identity/groups/state",
-		Tables:         []*fsm.Table{Groups, Members, memberships, Sources, Rosters, people, Revisions, formerGroups},
+		Tables:         []*fsm.Table{Groups, Members, memberships, Sources, Rosters, people, Revisions, formerGroups, Followed, Followers, followLinks},
 		Handlers:       map[log.Kind]fsm.Handler{log.UserGroupUpdate: fsm.Handle(update), log.UserGroupSource: fsm.Handle(setSource), log.DirectoryGroup: fsm.Handle(updateRoster)},
 		UserCreated:    createUser,
 		UserDeleting:   recordFormerGroups,

@@ -124,6 +124,7 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 	holdMembers(tx, u.Id, changed[removed:])
 	project(tx, u.Id, row)
 	if u.Delete {
+		deleteView(tx, u.Id)
 		tx.Delete(Groups, []byte(u.Id))
 	} else {
 		save(tx, u.Id, row)

@@ -48,6 +48,7 @@ func derive(tx *fsm.Tx, name string) error {
 
 func departUser(tx *fsm.Tx, name string) error {
 	roles.ForgetGroups(tx, name)
+	moveInViews(tx, name, "")
 	return leaveRosters(tx, name)
 }
 
@@ -58,6 +59,7 @@ func deleteUser(tx *fsm.Tx, name string) error {
 
 func renameUser(tx *fsm.Tx, from, to string) error {
 	renameInRosters(tx, from, to)
+	moveInViews(tx, from, to)
 	if err := moveMemberships(tx, from, to); err != nil || len(Of(tx, to)) == 0 {
 		return err
 	}
@@ -103,6 +105,7 @@ func dropPredecessor(tx *fsm.Tx, name string) {
 const keptGroups = "groups" // ID → Kept
 
 func retainUser(tx *fsm.Tx, name, alias string) error {
+	retainFollows(tx, name, alias)
 	for _, id := range Of(tx, name) {
 		row, _ := loadGroup(tx, id)
 		m, _ := MemberOf(tx, id, name)
@@ -139,6 +142,7 @@ func restoreUser(tx *fsm.Tx, alias, name string) error {
 		putMember(tx, k.Key, row, m)
 		save(tx, k.Key, row)
 	}
+	restoreFollows(tx, alias, name)
 	return derive(tx, name)
 }
 

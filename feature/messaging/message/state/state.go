@@ -21,6 +21,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	acknowledgements "muster/feature/messaging/acknowledgements/state"
 	"muster/feature/messaging/message/state/messagepb"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
@@ -86,6 +87,8 @@ type Put struct {
 
 	Idempotency *Idempotency // nil: none
 	Check       Check
+
+	Acknowledgement []byte // an acknowledgements.Attachment; nil: none is requested
 }
 
 // PutEntry keeps a message. Its result is decoded by PutResult. Faults:
@@ -95,6 +98,7 @@ func PutEntry(p Put) *log.Entry {
 	body := &messagepb.Put{From: p.From, To: p.To, Xml: p.XML, SenderId: p.SenderID, RecipientId: p.RecipientID,
 		Session: p.Session, Input: p.Input, Claims: p.Claims, KeepSent: p.KeepSent, KeepReceived: p.KeepReceived, Follows: p.Follows, Limit: uint32(p.Limit), Refusals: p.Refusals, Record: p.Record,
 		TransferTime: p.TransferTime, TransferId: p.TransferID, ForPeer: p.ForPeer, Idempotency: p.Idempotency, Checked: p.Check.Index, Fences: p.Check.fences}
+	body.Acknowledgement = p.Acknowledgement
 	if p.Hold != 0 {
 		body.Hold = &messagepb.Hold{Id: p.Hold, KeepReceived: p.KeepReceived}
 		body.ForPeer, body.KeepReceived = true, false
@@ -296,7 +300,23 @@ func put(tx *fsm.Tx, body *messagepb.Put) error {
 		file(tx, body.From, body.To, Sent, n, m)
 	}
 	tx.SetResult(append(numberKey(n), byte(New)))
+	if err := openRequest(tx, body, message(n, row)); err != nil {
+		return err
+	}
 	return record(tx, body, message(n, row))
+}
+
+var errRequestTooEarly = fault.Declare("message.request-too-early", fault.Unavailable, "acknowledgements cannot be requested yet; try again")
+
+// openRequest stores a new message's request for acknowledgements, if it has one.
+func openRequest(tx *fsm.Tx, body *messagepb.Put, m Message) error {
+	switch {
+	case len(body.Acknowledgement) == 0:
+		return nil
+	case tx.Version() < log.Departments: // for a moment after the control log's version is raised
+		return errRequestTooEarly.New(body.To)
+	}
+	return acknowledgements.Open(tx, body.Acknowledgement, m.To, m.From, m.ID(m.To))
 }
 
 // record adds a new message to the compliance record, if its entry asks for that.

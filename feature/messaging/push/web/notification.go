@@ -135,7 +135,7 @@ func (s *Sender) RoomMessage(m RoomMessage) {
 			if m.GroupChat {
 				name = ""
 			}
-			if m.User = u; cmp.Or(b.level, m.Default).Includes(mention.User{JID: u, Names: []string{b.nick, account.DisplayName}}.In(mentions)) {
+			if m.User = u; cmp.Or(b.level, m.Default).Includes(mention.User{JID: u, Names: []string{b.nick, account.DisplayName}, State: s.r.State()}.In(mentions)) {
 				s.submit(m.Alert, notification{Kind: "room", JID: room.String(), Sender: p.From.Resource, External: !by.IsZero() && s.isExternal(by),
 					Room: name, Group: m.GroupChat, author: by, password: b.password})
 			}

@@ -22,7 +22,7 @@ const ByGroup = "@group"
 
 // Tables of the user groups of rooms.
 var (
-	MemberGroups = fsm.NewTable("rooms.groups").Since(groups.Since)      // room, group ID → empty, or the incarnation of the room's own group
+	MemberGroups = fsm.NewTable("rooms.groups").Since(groups.Since)      // room, group ID → see groupRow
 	byGroup      = fsm.NewTable("rooms.group-rooms").Since(groups.Since) // group ID, room → empty
 )
 
@@ -36,8 +36,23 @@ func setGroups(tx *fsm.Tx, body *roomspb.Set) {
 }
 
 func addGroup(tx *fsm.Tx, room, id string) {
-	tx.Put(MemberGroups, fsm.Key(room, id), nil)
+	putGroupRow(tx, room, id, nil, slices.Contains(PosterGroups(tx, jid.MustParse(room)), id))
 	tx.Put(byGroup, fsm.Key(id, room), nil)
+}
+
+// groupRow decodes a row of MemberGroups: eight bytes with the incarnation if the room belongs to the group, and then one
+// byte if the group's members may post announcements.
+func groupRow(r fsm.Reader, room, id string) (incarnation []byte, posts bool) {
+	value, _ := r.Get(MemberGroups, fsm.Key(room, id))
+	return value[:len(value)/8*8], len(value)%8 > 0
+}
+
+func putGroupRow(tx *fsm.Tx, room, id string, incarnation []byte, posts bool) {
+	value := slices.Clone(incarnation)
+	if posts {
+		value = append(value, 1)
+	}
+	tx.Put(MemberGroups, fsm.Key(room, id), value)
 }
 
 func removeGroup(tx *fsm.Tx, room, id string) {
@@ -57,7 +72,7 @@ func secondParts(r fsm.Reader, t *fsm.Table, first string) (all []string) {
 func GroupsOf(r fsm.Reader, room jid.JID) (ids []string) {
 	name := room.Bare().String()
 	for _, id := range secondParts(r, MemberGroups, name) {
-		incarnation, _ := r.Get(MemberGroups, fsm.Key(name, id))
+		incarnation, _ := groupRow(r, name, id)
 		if len(incarnation) == 0 || isIncarnation(r, id, binary.BigEndian.Uint64(incarnation)) {
 			ids = append(ids, id)
 		}

@@ -31,6 +31,9 @@ func TestSuccessorOfOwningGroup(t *testing.T) {
 			return state.SetEntry(state.Change{Room: lobby, OwningGroup: own})
 		}},
 		{name: "the deleted group was also added by hand", before: func(*state.OwningGroup) *log.Entry { return byHand() }},
+		{name: "the deleted group had posters", before: func(*state.OwningGroup) *log.Entry {
+			return state.SetEntry(state.Change{Room: lobby, Posters: []*state.Poster{{Group: id}}})
+		}},
 		{name: "the successor is added by hand", after: func(*state.OwningGroup) *log.Entry { return byHand() }, admitted: true},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -59,6 +62,10 @@ func TestSuccessorOfOwningGroup(t *testing.T) {
 			room, _ := state.Get(r.M, lobby)
 			if ordinary := room.OwningGroup == nil; member != c.admitted || listed != c.admitted || ordinary != c.admitted {
 				t.Errorf("member: %t, listed: %t, ordinary room: %t; want %t", member, listed, ordinary, c.admitted)
+			}
+
+			if state.IsPoster(r.M, lobby, bob) {
+				t.Error("the successor's member can post")
 			}
 
 			r.Must(state.DestroyEntry(lobby))

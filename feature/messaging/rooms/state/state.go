@@ -154,6 +154,7 @@ type Change struct {
 	Await, Unawait []string
 
 	OwningGroup *OwningGroup // from log.GroupRooms on
+	Posters     []*Poster    // from log.Departments on; applied after People
 }
 
 // SetEntry changes a room, and makes its row if there is none. Faults: Conflict if it would be without an owner
@@ -162,7 +163,7 @@ func SetEntry(c Change) *log.Entry {
 	body := &roomspb.Set{Room: c.Room.Bare().String(), Config: clean(c.Config), Limit: uint32(c.Limit), Create: c.Create,
 		Federated: c.Federated, Invite: fsm.Text(c.Invite), Kicks: c.Kicks, Pin: c.Pin, Unpin: c.Unpin, AddGroup: c.AddGroup, RemoveGroup: c.RemoveGroup,
 		By: c.By, GroupChatCreator: c.GroupChatCreator, GroupChatLimit: uint32(c.GroupChatLimit), Await: c.Await, Unawait: c.Unawait,
-		OwningGroup: c.OwningGroup}
+		OwningGroup: c.OwningGroup, Posters: c.Posters}
 	if c.Subject != nil {
 		body.Subject = &roomspb.Subject{Text: fsm.Text(c.Subject.Text), Nick: fsm.Text(c.Subject.Nick), Time: c.Subject.Time.UnixNano()}
 	}
@@ -265,6 +266,11 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 		}
 		if row.Owners < owners {
 			bots.OwnerRemoved(tx, body.Room, a.Jid)
+		}
+	}
+	if tx.Version() >= log.Departments {
+		if err := setPosters(tx, &row, body); err != nil {
+			return err
 		}
 	}
 	if row.Affiliations > MaxGroupChatMembers && IsGroupChat(tx, jid.MustParse(body.Room)) {
@@ -374,6 +380,7 @@ func affiliate(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affilia
 	if a.Nick == "" && is != Outcast {
 		a.Nick = old.Nick
 	}
+	a.Poster = (a.Poster || old.Poster) && is != Outcast
 	if holder, taken := Holder(tx, jid.MustParse(room), a.Nick); taken && a.Nick != "" && holder != a.Jid {
 		return refuse(fault.Conflict, "the nickname is reserved for somebody else")
 	}

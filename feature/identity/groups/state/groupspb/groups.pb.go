@@ -773,6 +773,128 @@ func (x *Head) GetRevision() uint64 {
 	return 0
 }
 
+// FollowedRow is a group as its followers' rosters show it.
+type FollowedRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Members       []string               `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"` // sorted
+	Access        uint32                 `protobuf:"varint,3,opt,name=access,proto3" json:"access,omitempty"`
+	Oversized     bool                   `protobuf:"varint,4,opt,name=oversized,proto3" json:"oversized,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FollowedRow) Reset() {
+	*x = FollowedRow{}
+	mi := &file_feature_identity_groups_state_groupspb_groups_proto_msgTypes[10]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FollowedRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FollowedRow) ProtoMessage() {}
+
+func (x *FollowedRow) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_identity_groups_state_groupspb_groups_proto_msgTypes[10]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FollowedRow.ProtoReflect.Descriptor instead.
+func (*FollowedRow) Descriptor() ([]byte, []int) {
+	return file_feature_identity_groups_state_groupspb_groups_proto_rawDescGZIP(), []int{10}
+}
+
+func (x *FollowedRow) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *FollowedRow) GetMembers() []string {
+	if x != nil {
+		return x.Members
+	}
+	return nil
+}
+
+func (x *FollowedRow) GetAccess() uint32 {
+	if x != nil {
+		return x.Access
+	}
+	return 0
+}
+
+func (x *FollowedRow) GetOversized() bool {
+	if x != nil {
+		return x.Oversized
+	}
+	return false
+}
+
+// FollowLinks has the IDs of the followed groups that concern one user, in order.
+type FollowLinks struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Follows       []string               `protobuf:"bytes,1,rep,name=follows,proto3" json:"follows,omitempty"`
+	ShownIn       []string               `protobuf:"bytes,2,rep,name=shown_in,json=shownIn,proto3" json:"shown_in,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *FollowLinks) Reset() {
+	*x = FollowLinks{}
+	mi := &file_feature_identity_groups_state_groupspb_groups_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *FollowLinks) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*FollowLinks) ProtoMessage() {}
+
+func (x *FollowLinks) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_identity_groups_state_groupspb_groups_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use FollowLinks.ProtoReflect.Descriptor instead.
+func (*FollowLinks) Descriptor() ([]byte, []int) {
+	return file_feature_identity_groups_state_groupspb_groups_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *FollowLinks) GetFollows() []string {
+	if x != nil {
+		return x.Follows
+	}
+	return nil
+}
+
+func (x *FollowLinks) GetShownIn() []string {
+	if x != nil {
+		return x.ShownIn
+	}
+	return nil
+}
+
 var File_feature_identity_groups_state_groupspb_groups_proto protoreflect.FileDescriptor
 
 const file_feature_identity_groups_state_groupspb_groups_proto_rawDesc = "" +
@@ -847,7 +969,15 @@ const file_feature_identity_groups_state_groupspb_groups_proto_rawDesc = "" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x12\n" +
 	"\x04name\x18\x02 \x01(\tR\x04name\"\"\n" +
 	"\x04Head\x12\x1a\n" +
-	"\brevision\x18\x01 \x01(\x04R\brevisionB/Z-muster/feature/identity/groups/state/groupspbb\x06proto3"
+	"\brevision\x18\x01 \x01(\x04R\brevision\"q\n" +
+	"\vFollowedRow\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x18\n" +
+	"\amembers\x18\x02 \x03(\tR\amembers\x12\x16\n" +
+	"\x06access\x18\x03 \x01(\rR\x06access\x12\x1c\n" +
+	"\toversized\x18\x04 \x01(\bR\toversized\"B\n" +
+	"\vFollowLinks\x12\x18\n" +
+	"\afollows\x18\x01 \x03(\tR\afollows\x12\x19\n" +
+	"\bshown_in\x18\x02 \x03(\tR\ashownInB/Z-muster/feature/identity/groups/state/groupspbb\x06proto3"
 
 var (
 	file_feature_identity_groups_state_groupspb_groups_proto_rawDescOnce sync.Once
@@ -861,7 +991,7 @@ func file_feature_identity_groups_state_groupspb_groups_proto_rawDescGZIP() []by
 	return file_feature_identity_groups_state_groupspb_groups_proto_rawDescData
 }
 
-var file_feature_identity_groups_state_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_feature_identity_groups_state_groupspb_groups_proto_msgTypes = make([]protoimpl.MessageInfo, 12)
 var file_feature_identity_groups_state_groupspb_groups_proto_goTypes = []any{
 	(*Update)(nil),       // 0: muster.feature.groups.Update
 	(*Member)(nil),       // 1: muster.feature.groups.Member
@@ -873,6 +1003,8 @@ var file_feature_identity_groups_state_groupspb_groups_proto_goTypes = []any{
 	(*PersonRow)(nil),    // 7: muster.feature.groups.PersonRow
 	(*Membership)(nil),   // 8: muster.feature.groups.Membership
 	(*Head)(nil),         // 9: muster.feature.groups.Head
+	(*FollowedRow)(nil),  // 10: muster.feature.groups.FollowedRow
+	(*FollowLinks)(nil),  // 11: muster.feature.groups.FollowLinks
 }
 var file_feature_identity_groups_state_groupspb_groups_proto_depIdxs = []int32{
 	1, // 0: muster.feature.groups.Update.put:type_name -> muster.feature.groups.Member
@@ -898,7 +1030,7 @@ func file_feature_identity_groups_state_groupspb_groups_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_identity_groups_state_groupspb_groups_proto_rawDesc), len(file_feature_identity_groups_state_groupspb_groups_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   12,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

@@ -24,31 +24,32 @@ const (
 )
 
 type Put struct {
-	state         protoimpl.MessageState `protogen:"open.v1"`
-	From          string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`                           // bare
-	To            string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`                               // bare
-	Xml           []byte                 `protobuf:"bytes,3,opt,name=xml,proto3" json:"xml,omitempty"`                             // canonical stanza
-	SenderId      uint64                 `protobuf:"fixed64,4,opt,name=sender_id,json=senderId,proto3" json:"sender_id,omitempty"` // random part of the sender's stanza-id
-	RecipientId   uint64                 `protobuf:"fixed64,5,opt,name=recipient_id,json=recipientId,proto3" json:"recipient_id,omitempty"`
-	Origin        uint64                 `protobuf:"fixed64,6,opt,name=origin,proto3" json:"origin,omitempty"`                                  // hash of sender and state.Origin; 0: none
-	Session       uint64                 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`                                 // number of the sender's session; 0: from no session
-	Input         uint64                 `protobuf:"varint,8,opt,name=input,proto3" json:"input,omitempty"`                                     // number of the stanza in that session
-	Claims        uint64                 `protobuf:"varint,13,opt,name=claims,proto3" json:"claims,omitempty"`                                  // how often the session had been resumed at another node
-	KeepSent      bool                   `protobuf:"varint,9,opt,name=keep_sent,json=keepSent,proto3" json:"keep_sent,omitempty"`               // into the sender's archive
-	KeepReceived  bool                   `protobuf:"varint,10,opt,name=keep_received,json=keepReceived,proto3" json:"keep_received,omitempty"`  // into the recipient's archive
-	Follows       bool                   `protobuf:"varint,12,opt,name=follows,proto3" json:"follows,omitempty"`                                // live stanzas of the session went before it by another way
-	Limit         uint32                 `protobuf:"varint,11,opt,name=limit,proto3" json:"limit,omitempty"`                                    // how many messages may wait for the recipient; 0: this one does not wait
-	Refusals      [][]byte               `protobuf:"bytes,14,rep,name=refusals,proto3" json:"refusals,omitempty"`                               // canonical stanzas: errors for earlier messages of the session that its client may not have
-	Record        []byte                 `protobuf:"bytes,15,opt,name=record,proto3" json:"record,omitempty"`                                   // compliance record of the message, from cluster version 5; empty: none
-	TransferTime  int64                  `protobuf:"fixed64,16,opt,name=transfer_time,json=transferTime,proto3" json:"transfer_time,omitempty"` // with transfer_id: identity of a message from a peer cluster, from cluster version 5; 0: none
-	TransferId    uint64                 `protobuf:"fixed64,17,opt,name=transfer_id,json=transferId,proto3" json:"transfer_id,omitempty"`
-	ForPeer       bool                   `protobuf:"varint,18,opt,name=for_peer,json=forPeer,proto3" json:"for_peer,omitempty"` // it is queued for a peer cluster, from cluster version 5
-	Hold          *Hold                  `protobuf:"bytes,40,opt,name=hold,proto3" json:"hold,omitempty"`                       // from cluster version 6
-	Idempotency   *Idempotency           `protobuf:"bytes,41,opt,name=idempotency,proto3" json:"idempotency,omitempty"`         // from cluster version 6
-	Checked       uint64                 `protobuf:"varint,42,opt,name=checked,proto3" json:"checked,omitempty"`                // control log index at which both accounts were checked, from cluster version 6; 0: not checked
-	Fences        []*Fence               `protobuf:"bytes,43,rep,name=fences,proto3" json:"fences,omitempty"`                   // set before the message is stored; from cluster version 6
-	unknownFields protoimpl.UnknownFields
-	sizeCache     protoimpl.SizeCache
+	state           protoimpl.MessageState `protogen:"open.v1"`
+	From            string                 `protobuf:"bytes,1,opt,name=from,proto3" json:"from,omitempty"`                           // bare
+	To              string                 `protobuf:"bytes,2,opt,name=to,proto3" json:"to,omitempty"`                               // bare
+	Xml             []byte                 `protobuf:"bytes,3,opt,name=xml,proto3" json:"xml,omitempty"`                             // canonical stanza
+	SenderId        uint64                 `protobuf:"fixed64,4,opt,name=sender_id,json=senderId,proto3" json:"sender_id,omitempty"` // random part of the sender's stanza-id
+	RecipientId     uint64                 `protobuf:"fixed64,5,opt,name=recipient_id,json=recipientId,proto3" json:"recipient_id,omitempty"`
+	Origin          uint64                 `protobuf:"fixed64,6,opt,name=origin,proto3" json:"origin,omitempty"`                                  // hash of sender and state.Origin; 0: none
+	Session         uint64                 `protobuf:"varint,7,opt,name=session,proto3" json:"session,omitempty"`                                 // number of the sender's session; 0: from no session
+	Input           uint64                 `protobuf:"varint,8,opt,name=input,proto3" json:"input,omitempty"`                                     // number of the stanza in that session
+	Claims          uint64                 `protobuf:"varint,13,opt,name=claims,proto3" json:"claims,omitempty"`                                  // how often the session had been resumed at another node
+	KeepSent        bool                   `protobuf:"varint,9,opt,name=keep_sent,json=keepSent,proto3" json:"keep_sent,omitempty"`               // into the sender's archive
+	KeepReceived    bool                   `protobuf:"varint,10,opt,name=keep_received,json=keepReceived,proto3" json:"keep_received,omitempty"`  // into the recipient's archive
+	Follows         bool                   `protobuf:"varint,12,opt,name=follows,proto3" json:"follows,omitempty"`                                // live stanzas of the session went before it by another way
+	Limit           uint32                 `protobuf:"varint,11,opt,name=limit,proto3" json:"limit,omitempty"`                                    // how many messages may wait for the recipient; 0: this one does not wait
+	Refusals        [][]byte               `protobuf:"bytes,14,rep,name=refusals,proto3" json:"refusals,omitempty"`                               // canonical stanzas: errors for earlier messages of the session that its client may not have
+	Record          []byte                 `protobuf:"bytes,15,opt,name=record,proto3" json:"record,omitempty"`                                   // compliance record of the message, from cluster version 5; empty: none
+	TransferTime    int64                  `protobuf:"fixed64,16,opt,name=transfer_time,json=transferTime,proto3" json:"transfer_time,omitempty"` // with transfer_id: identity of a message from a peer cluster, from cluster version 5; 0: none
+	TransferId      uint64                 `protobuf:"fixed64,17,opt,name=transfer_id,json=transferId,proto3" json:"transfer_id,omitempty"`
+	ForPeer         bool                   `protobuf:"varint,18,opt,name=for_peer,json=forPeer,proto3" json:"for_peer,omitempty"` // it is queued for a peer cluster, from cluster version 5
+	Hold            *Hold                  `protobuf:"bytes,40,opt,name=hold,proto3" json:"hold,omitempty"`                       // from cluster version 6
+	Idempotency     *Idempotency           `protobuf:"bytes,41,opt,name=idempotency,proto3" json:"idempotency,omitempty"`         // from cluster version 6
+	Checked         uint64                 `protobuf:"varint,42,opt,name=checked,proto3" json:"checked,omitempty"`                // control log index at which both accounts were checked, from cluster version 6; 0: not checked
+	Fences          []*Fence               `protobuf:"bytes,43,rep,name=fences,proto3" json:"fences,omitempty"`                   // set before the message is stored; from cluster version 6
+	Acknowledgement []byte                 `protobuf:"bytes,50,opt,name=acknowledgement,proto3" json:"acknowledgement,omitempty"` // the request for acknowledgements of a room's message, from cluster version 10; empty: none
+	unknownFields   protoimpl.UnknownFields
+	sizeCache       protoimpl.SizeCache
 }
 
 func (x *Put) Reset() {
@@ -231,6 +232,13 @@ func (x *Put) GetChecked() uint64 {
 func (x *Put) GetFences() []*Fence {
 	if x != nil {
 		return x.Fences
+	}
+	return nil
+}
+
+func (x *Put) GetAcknowledgement() []byte {
+	if x != nil {
+		return x.Acknowledgement
 	}
 	return nil
 }
@@ -2075,7 +2083,7 @@ var File_feature_messaging_message_state_messagepb_message_proto protoreflect.Fi
 
 const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" +
 	"\n" +
-	"7feature/messaging/message/state/messagepb/message.proto\x12\x16muster.feature.message\"\xac\x05\n" +
+	"7feature/messaging/message/state/messagepb/message.proto\x12\x16muster.feature.message\"\xd6\x05\n" +
 	"\x03Put\x12\x12\n" +
 	"\x04from\x18\x01 \x01(\tR\x04from\x12\x0e\n" +
 	"\x02to\x18\x02 \x01(\tR\x02to\x12\x10\n" +
@@ -2100,7 +2108,8 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04hold\x18( \x01(\v2\x1c.muster.feature.message.HoldR\x04hold\x12E\n" +
 	"\vidempotency\x18) \x01(\v2#.muster.feature.message.IdempotencyR\vidempotency\x12\x18\n" +
 	"\achecked\x18* \x01(\x04R\achecked\x125\n" +
-	"\x06fences\x18+ \x03(\v2\x1d.muster.feature.message.FenceR\x06fences\"s\n" +
+	"\x06fences\x18+ \x03(\v2\x1d.muster.feature.message.FenceR\x06fences\x12(\n" +
+	"\x0facknowledgement\x182 \x01(\fR\x0facknowledgement\"s\n" +
 	"\vIdempotency\x12\x10\n" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x16\n" +
 	"\x06digest\x18\x02 \x01(\fR\x06digest\x12\x0e\n" +

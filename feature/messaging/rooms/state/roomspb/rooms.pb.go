@@ -47,6 +47,7 @@ type Config struct {
 	// From cluster version 6. Who has the permission: 0 moderators, 1 participants too, 2 nobody.
 	MentionAll    uint32 `protobuf:"varint,20,opt,name=mention_all,json=mentionAll,proto3" json:"mention_all,omitempty"`
 	Pin           uint32 `protobuf:"varint,21,opt,name=pin,proto3" json:"pin,omitempty"`
+	Announcements bool   `protobuf:"varint,30,opt,name=announcements,proto3" json:"announcements,omitempty"` // from cluster version 10: only owners, admins and posters have voice
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -228,6 +229,13 @@ func (x *Config) GetPin() uint32 {
 	return 0
 }
 
+func (x *Config) GetAnnouncements() bool {
+	if x != nil {
+		return x.Announcements
+	}
+	return false
+}
+
 type Hat struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Jid           string                 `protobuf:"bytes,1,opt,name=jid,proto3" json:"jid,omitempty"` // who wears it; empty: the hat is there to choose from
@@ -370,6 +378,7 @@ type Affiliation struct {
 	Affiliation   uint32                 `protobuf:"varint,2,opt,name=affiliation,proto3" json:"affiliation,omitempty"`
 	Nick          string                 `protobuf:"bytes,3,opt,name=nick,proto3" json:"nick,omitempty"` // reserved
 	Reason        string                 `protobuf:"bytes,4,opt,name=reason,proto3" json:"reason,omitempty"`
+	Poster        bool                   `protobuf:"varint,5,opt,name=poster,proto3" json:"poster,omitempty"` // only in rows, from cluster version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -432,6 +441,13 @@ func (x *Affiliation) GetReason() string {
 	return ""
 }
 
+func (x *Affiliation) GetPoster() bool {
+	if x != nil {
+		return x.Poster
+	}
+	return false
+}
+
 type Set struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Room         string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
@@ -460,6 +476,7 @@ type Set struct {
 	Unawait []string `protobuf:"bytes,19,rep,name=unawait,proto3" json:"unawait,omitempty"`
 	// From cluster version 10. Absent: unchanged.
 	OwningGroup   *OwningGroup `protobuf:"bytes,20,opt,name=owning_group,json=owningGroup,proto3" json:"owning_group,omitempty"`
+	Posters       []*Poster    `protobuf:"bytes,30,rep,name=posters,proto3" json:"posters,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -634,6 +651,74 @@ func (x *Set) GetOwningGroup() *OwningGroup {
 	return nil
 }
 
+func (x *Set) GetPosters() []*Poster {
+	if x != nil {
+		return x.Posters
+	}
+	return nil
+}
+
+// Poster gives a user or a user group the right to post announcements, or ends it.
+type Poster struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Jid           string                 `protobuf:"bytes,1,opt,name=jid,proto3" json:"jid,omitempty"`
+	Group         string                 `protobuf:"bytes,2,opt,name=group,proto3" json:"group,omitempty"` // ID
+	Remove        bool                   `protobuf:"varint,3,opt,name=remove,proto3" json:"remove,omitempty"`
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Poster) Reset() {
+	*x = Poster{}
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Poster) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Poster) ProtoMessage() {}
+
+func (x *Poster) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Poster.ProtoReflect.Descriptor instead.
+func (*Poster) Descriptor() ([]byte, []int) {
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{5}
+}
+
+func (x *Poster) GetJid() string {
+	if x != nil {
+		return x.Jid
+	}
+	return ""
+}
+
+func (x *Poster) GetGroup() string {
+	if x != nil {
+		return x.Group
+	}
+	return ""
+}
+
+func (x *Poster) GetRemove() bool {
+	if x != nil {
+		return x.Remove
+	}
+	return false
+}
+
 // OwningGroup is the user group that a room belongs to.
 type OwningGroup struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
@@ -647,7 +732,7 @@ type OwningGroup struct {
 
 func (x *OwningGroup) Reset() {
 	*x = OwningGroup{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -659,7 +744,7 @@ func (x *OwningGroup) String() string {
 func (*OwningGroup) ProtoMessage() {}
 
 func (x *OwningGroup) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[5]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -672,7 +757,7 @@ func (x *OwningGroup) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OwningGroup.ProtoReflect.Descriptor instead.
 func (*OwningGroup) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{5}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *OwningGroup) GetId() string {
@@ -716,7 +801,7 @@ type Kick struct {
 
 func (x *Kick) Reset() {
 	*x = Kick{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[6]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -728,7 +813,7 @@ func (x *Kick) String() string {
 func (*Kick) ProtoMessage() {}
 
 func (x *Kick) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[6]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -741,7 +826,7 @@ func (x *Kick) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Kick.ProtoReflect.Descriptor instead.
 func (*Kick) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{6}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *Kick) GetSession() uint64 {
@@ -781,7 +866,7 @@ type Destroy struct {
 
 func (x *Destroy) Reset() {
 	*x = Destroy{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[7]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -793,7 +878,7 @@ func (x *Destroy) String() string {
 func (*Destroy) ProtoMessage() {}
 
 func (x *Destroy) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[7]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -806,7 +891,7 @@ func (x *Destroy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Destroy.ProtoReflect.Descriptor instead.
 func (*Destroy) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{7}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Destroy) GetRoom() string {
@@ -838,7 +923,7 @@ type RoomRow struct {
 
 func (x *RoomRow) Reset() {
 	*x = RoomRow{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[8]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -850,7 +935,7 @@ func (x *RoomRow) String() string {
 func (*RoomRow) ProtoMessage() {}
 
 func (x *RoomRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[8]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -863,7 +948,7 @@ func (x *RoomRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RoomRow.ProtoReflect.Descriptor instead.
 func (*RoomRow) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{8}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RoomRow) GetConfig() *Config {
@@ -973,7 +1058,7 @@ type CountRow struct {
 
 func (x *CountRow) Reset() {
 	*x = CountRow{}
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[9]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -985,7 +1070,7 @@ func (x *CountRow) String() string {
 func (*CountRow) ProtoMessage() {}
 
 func (x *CountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[9]
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -998,7 +1083,7 @@ func (x *CountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRow.ProtoReflect.Descriptor instead.
 func (*CountRow) Descriptor() ([]byte, []int) {
-	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{9}
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *CountRow) GetCount() uint32 {
@@ -1012,7 +1097,7 @@ var File_feature_messaging_rooms_state_roomspb_rooms_proto protoreflect.FileDesc
 
 const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\n" +
-	"1feature/messaging/rooms/state/roomspb/rooms.proto\x12\x14muster.feature.rooms\"\x8a\x05\n" +
+	"1feature/messaging/rooms/state/roomspb/rooms.proto\x12\x14muster.feature.rooms\"\xb0\x05\n" +
 	"\x06Config\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12 \n" +
 	"\vdescription\x18\x02 \x01(\tR\vdescription\x12\x12\n" +
@@ -1039,7 +1124,8 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x06pubsub\x18\x13 \x01(\tR\x06pubsub\x12\x1f\n" +
 	"\vmention_all\x18\x14 \x01(\rR\n" +
 	"mentionAll\x12\x10\n" +
-	"\x03pin\x18\x15 \x01(\rR\x03pin\"q\n" +
+	"\x03pin\x18\x15 \x01(\rR\x03pin\x12$\n" +
+	"\rannouncements\x18\x1e \x01(\bR\rannouncements\"q\n" +
 	"\x03Hat\x12\x10\n" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12\x10\n" +
 	"\x03uri\x18\x02 \x01(\tR\x03uri\x12\x14\n" +
@@ -1051,12 +1137,13 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\aSubject\x12\x12\n" +
 	"\x04text\x18\x01 \x01(\tR\x04text\x12\x12\n" +
 	"\x04nick\x18\x02 \x01(\tR\x04nick\x12\x12\n" +
-	"\x04time\x18\x03 \x01(\x03R\x04time\"m\n" +
+	"\x04time\x18\x03 \x01(\x03R\x04time\"\x85\x01\n" +
 	"\vAffiliation\x12\x10\n" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12 \n" +
 	"\vaffiliation\x18\x02 \x01(\rR\vaffiliation\x12\x12\n" +
 	"\x04nick\x18\x03 \x01(\tR\x04nick\x12\x16\n" +
-	"\x06reason\x18\x04 \x01(\tR\x06reason\"\xe6\x05\n" +
+	"\x06reason\x18\x04 \x01(\tR\x06reason\x12\x16\n" +
+	"\x06poster\x18\x05 \x01(\bR\x06poster\"\x9e\x06\n" +
 	"\x03Set\x12\x12\n" +
 	"\x04room\x18\x01 \x01(\tR\x04room\x124\n" +
 	"\x06config\x18\x02 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
@@ -1078,10 +1165,15 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\x10group_chat_limit\x18\x11 \x01(\rR\x0egroupChatLimit\x12\x14\n" +
 	"\x05await\x18\x12 \x03(\tR\x05await\x12\x18\n" +
 	"\aunawait\x18\x13 \x03(\tR\aunawait\x12D\n" +
-	"\fowning_group\x18\x14 \x01(\v2!.muster.feature.rooms.OwningGroupR\vowningGroupB\t\n" +
+	"\fowning_group\x18\x14 \x01(\v2!.muster.feature.rooms.OwningGroupR\vowningGroup\x126\n" +
+	"\aposters\x18\x1e \x03(\v2\x1c.muster.feature.rooms.PosterR\apostersB\t\n" +
 	"\a_avatarB\f\n" +
 	"\n" +
-	"_federated\"c\n" +
+	"_federated\"H\n" +
+	"\x06Poster\x12\x10\n" +
+	"\x03jid\x18\x01 \x01(\tR\x03jid\x12\x14\n" +
+	"\x05group\x18\x02 \x01(\tR\x05group\x12\x16\n" +
+	"\x06remove\x18\x03 \x01(\bR\x06remove\"c\n" +
 	"\vOwningGroup\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\tR\x02id\x12\x18\n" +
 	"\acreated\x18\x02 \x01(\x04R\acreated\x12\x12\n" +
@@ -1125,35 +1217,37 @@ func file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP() []byte
 	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescData
 }
 
-var file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes = make([]protoimpl.MessageInfo, 10)
+var file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
 var file_feature_messaging_rooms_state_roomspb_rooms_proto_goTypes = []any{
 	(*Config)(nil),      // 0: muster.feature.rooms.Config
 	(*Hat)(nil),         // 1: muster.feature.rooms.Hat
 	(*Subject)(nil),     // 2: muster.feature.rooms.Subject
 	(*Affiliation)(nil), // 3: muster.feature.rooms.Affiliation
 	(*Set)(nil),         // 4: muster.feature.rooms.Set
-	(*OwningGroup)(nil), // 5: muster.feature.rooms.OwningGroup
-	(*Kick)(nil),        // 6: muster.feature.rooms.Kick
-	(*Destroy)(nil),     // 7: muster.feature.rooms.Destroy
-	(*RoomRow)(nil),     // 8: muster.feature.rooms.RoomRow
-	(*CountRow)(nil),    // 9: muster.feature.rooms.CountRow
+	(*Poster)(nil),      // 5: muster.feature.rooms.Poster
+	(*OwningGroup)(nil), // 6: muster.feature.rooms.OwningGroup
+	(*Kick)(nil),        // 7: muster.feature.rooms.Kick
+	(*Destroy)(nil),     // 8: muster.feature.rooms.Destroy
+	(*RoomRow)(nil),     // 9: muster.feature.rooms.RoomRow
+	(*CountRow)(nil),    // 10: muster.feature.rooms.CountRow
 }
 var file_feature_messaging_rooms_state_roomspb_rooms_proto_depIdxs = []int32{
 	1,  // 0: muster.feature.rooms.Config.hats:type_name -> muster.feature.rooms.Hat
 	0,  // 1: muster.feature.rooms.Set.config:type_name -> muster.feature.rooms.Config
 	2,  // 2: muster.feature.rooms.Set.subject:type_name -> muster.feature.rooms.Subject
 	3,  // 3: muster.feature.rooms.Set.affiliations:type_name -> muster.feature.rooms.Affiliation
-	6,  // 4: muster.feature.rooms.Set.kicks:type_name -> muster.feature.rooms.Kick
-	5,  // 5: muster.feature.rooms.Set.owning_group:type_name -> muster.feature.rooms.OwningGroup
-	0,  // 6: muster.feature.rooms.RoomRow.config:type_name -> muster.feature.rooms.Config
-	2,  // 7: muster.feature.rooms.RoomRow.subject:type_name -> muster.feature.rooms.Subject
-	6,  // 8: muster.feature.rooms.RoomRow.kicks:type_name -> muster.feature.rooms.Kick
-	5,  // 9: muster.feature.rooms.RoomRow.owning_group:type_name -> muster.feature.rooms.OwningGroup
-	10, // [10:10] is the sub-list for method output_type
-	10, // [10:10] is the sub-list for method input_type
-	10, // [10:10] is the sub-list for extension type_name
-	10, // [10:10] is the sub-list for extension extendee
-	0,  // [0:10] is the sub-list for field type_name
+	7,  // 4: muster.feature.rooms.Set.kicks:type_name -> muster.feature.rooms.Kick
+	6,  // 5: muster.feature.rooms.Set.owning_group:type_name -> muster.feature.rooms.OwningGroup
+	5,  // 6: muster.feature.rooms.Set.posters:type_name -> muster.feature.rooms.Poster
+	0,  // 7: muster.feature.rooms.RoomRow.config:type_name -> muster.feature.rooms.Config
+	2,  // 8: muster.feature.rooms.RoomRow.subject:type_name -> muster.feature.rooms.Subject
+	7,  // 9: muster.feature.rooms.RoomRow.kicks:type_name -> muster.feature.rooms.Kick
+	6,  // 10: muster.feature.rooms.RoomRow.owning_group:type_name -> muster.feature.rooms.OwningGroup
+	11, // [11:11] is the sub-list for method output_type
+	11, // [11:11] is the sub-list for method input_type
+	11, // [11:11] is the sub-list for extension type_name
+	11, // [11:11] is the sub-list for extension extendee
+	0,  // [0:11] is the sub-list for field type_name
 }
 
 func init() { file_feature_messaging_rooms_state_roomspb_rooms_proto_init() }
@@ -1168,7 +1262,7 @@ func file_feature_messaging_rooms_state_roomspb_rooms_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc), len(file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   10,
+			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

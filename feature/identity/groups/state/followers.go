@@ -1,0 +1,275 @@
+package state
+
+import (
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/binary"
+	"slices"
+
+	"muster/feature/identity/groups/state/groupspb"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/log"
+)
+
+// A followed group is the one-sided form of a shared roster group: its members appear in the followers' rosters, and
+// the followers in nobody's. Its view exists while it has a follower, and changes in the transaction that changes the group.
+
+// Tables of the followed groups.
+var (
+	Followed    = fsm.NewTable("groups.followed").Since(log.Departments)     // group ID → FollowedRow
+	Followers   = fsm.NewTable("groups.followers").Since(log.Departments)    // group ID, user → empty
+	followLinks = fsm.NewTable("groups.follow-links").Since(log.Departments) // user → FollowLinks
+)
+
+// Access is what the followers of a group get. The values are stored.
+type Access uint32
+
+// The levels of access.
+const (
+	NoAccess Access = iota // users cannot see the group at present
+	NamesOnly
+	NamesAndPresence
+)
+
+// View is a group as its followers' rosters show it.
+type View struct {
+	ID, Name  string
+	Members   []string // local users, sorted
+	Access    Access
+	Oversized bool // the group has more than MaxRosterMembers users, so the view gains nobody
+}
+
+// PublicID identifies a group to clients. Its ID may be a DN.
+func PublicID(id string) string {
+	sum := sha256.Sum256([]byte(id))
+	return base64.RawURLEncoding.EncodeToString(sum[:12])
+}
+
+// HasPublicID reports whether a user has the rights of the group with a PublicID.
+func HasPublicID(r fsm.Reader, name, publicID string) bool {
+	return slices.ContainsFunc(Of(r, name), func(id string) bool { return PublicID(id) == publicID && Grants(r, id, name) })
+}
+
+// DecodeView reads a row of Followed, which may be nil.
+func DecodeView(key, value []byte) View {
+	var row groupspb.FollowedRow
+	fsm.Decode(Followed, value, &row)
+	return View{string(key), row.Name, row.Members, Access(row.Access), row.Oversized}
+}
+
+// ViewOf returns the view of a group that has followers.
+func ViewOf(r fsm.Reader, id string) (View, bool) {
+	value, ok := r.Get(Followed, []byte(id))
+	return DecodeView([]byte(id), value), ok
+}
+
+// FollowedBy returns the groups that a user follows, in order of ID. It is quick if there are none.
+func FollowedBy(r fsm.Reader, name string) (all []View) {
+	for _, id := range linksOf(r, name).Follows {
+		v, _ := ViewOf(r, id)
+		all = append(all, v)
+	}
+	return all
+}
+
+// FollowersOf returns the followers of a group.
+func FollowersOf(r fsm.Reader, id string) (all []string) {
+	for _, key := range fsm.Keys(r, Followers, fsm.Prefix(id)) {
+		all = append(all, string(key[len(id)+1:]))
+	}
+	return all
+}
+
+// ShownIn returns the IDs of the groups whose followers have at least some access to a user. It is quick if there are none.
+func ShownIn(r fsm.Reader, name string, least Access) []string {
+	return slices.DeleteFunc(linksOf(r, name).ShownIn, func(id string) bool { return AccessTo(r, id) < least })
+}
+
+// FollowsWithPresence reports whether a watcher follows a group that gives the presence of a subject.
+func FollowsWithPresence(r fsm.Reader, watcher, subject string) bool {
+	follows := linksOf(r, watcher).Follows
+	if len(follows) == 0 {
+		return false
+	}
+
+	return slices.ContainsFunc(linksOf(r, subject).ShownIn, func(id string) bool {
+		return slices.Contains(follows, id) && AccessTo(r, id) == NamesAndPresence
+	})
+}
+
+// accessField is the number of groupspb.FollowedRow.Access.
+const accessField = 3
+
+// AccessTo returns the access of a group's followers, without decoding its members.
+func AccessTo(r fsm.Reader, id string) (access Access) {
+	row, _ := r.Get(Followed, []byte(id))
+	fsm.EachField(Followed, row, func(f fsm.Field) {
+		if f.Number == accessField {
+			access = Access(f.Varint)
+		}
+	})
+	return access
+}
+
+func linksOf(r fsm.Reader, name string) *groupspb.FollowLinks {
+	row := new(groupspb.FollowLinks)
+	fsm.Load(r, followLinks, []byte(name), row)
+	return row
+}
+
+func changeLinks(tx *fsm.Tx, name string, change func(*groupspb.FollowLinks)) {
+	row := linksOf(tx, name)
+	change(row)
+
+	if len(row.Follows)+len(row.ShownIn) == 0 {
+		tx.Delete(followLinks, []byte(name))
+		return
+	}
+	tx.Save(followLinks, []byte(name), row)
+}
+
+// withElement adds an element to a sorted set, or removes it.
+func withElement(set []string, element string, wanted bool) []string {
+	switch at, has := slices.BinarySearch(set, element); {
+	case wanted && !has:
+		return slices.Insert(set, at, element)
+	case !wanted && has:
+		return slices.Delete(set, at, at+1)
+	}
+	return set
+}
+
+// Follow makes a user follow a group that exists. access applies if the group has no follower yet.
+func Follow(tx *fsm.Tx, name, id string, access Access) {
+	if _, followed := tx.Get(Followed, []byte(id)); !followed {
+		row, _ := loadGroup(tx, id)
+		saveView(tx, View{ID: id}, projected(tx, View{ID: id, Access: access}, row))
+	}
+	setFollower(tx, name, id, true)
+}
+
+// Unfollow ends Follow.
+func Unfollow(tx *fsm.Tx, name, id string) {
+	setFollower(tx, name, id, false)
+
+	last := true
+	tx.Scan(Followers, fsm.Prefix(id), nil, func(_, _ []byte) bool {
+		last = false
+		return false
+	})
+	if last {
+		deleteView(tx, id)
+	}
+}
+
+func setFollower(tx *fsm.Tx, name, id string, follows bool) {
+	if follows {
+		tx.Put(Followers, fsm.Key(id, name), nil)
+	} else {
+		tx.Delete(Followers, fsm.Key(id, name))
+	}
+	changeLinks(tx, name, func(row *groupspb.FollowLinks) { row.Follows = withElement(row.Follows, id, follows) })
+}
+
+// SetAccess changes what the followers of a group get, if it has any.
+func SetAccess(tx *fsm.Tx, id string, access Access) {
+	if old, followed := ViewOf(tx, id); followed {
+		row, _ := loadGroup(tx, id)
+		next := old
+		next.Access = access
+		saveView(tx, old, projected(tx, next, row))
+	}
+}
+
+// projectView updates the view of a group, if it has followers.
+func projectView(tx *fsm.Tx, id string, row *groupspb.GroupRow) {
+	if old, followed := ViewOf(tx, id); followed {
+		saveView(tx, old, projected(tx, old, row))
+	}
+}
+
+// projected returns a view with the group's present name and members.
+func projected(tx *fsm.Tx, old View, row *groupspb.GroupRow) View {
+	next := View{ID: old.ID, Name: row.Name, Access: old.Access}
+	if next.Access == NoAccess {
+		return next
+	}
+
+	EachMember(tx, next.ID, "", func(m Member) bool {
+		if ShowsInRosters(tx, m) {
+			next.Members = append(next.Members, m.JID)
+		}
+		return len(next.Members) <= MaxRosterMembers
+	})
+	if len(next.Members) > MaxRosterMembers {
+		next.Members, next.Oversized = stillShown(tx, next.ID, old.Members), true
+	}
+	return next
+}
+
+func saveView(tx *fsm.Tx, old, next View) {
+	mark := func(members, others []string, shown bool) {
+		for _, name := range members {
+			if _, inBoth := slices.BinarySearch(others, name); !inBoth {
+				changeLinks(tx, name, func(row *groupspb.FollowLinks) { row.ShownIn = withElement(row.ShownIn, next.ID, shown) })
+			}
+		}
+	}
+	mark(old.Members, next.Members, false)
+	mark(next.Members, old.Members, true)
+
+	same := old.Name == next.Name && old.Access == next.Access && old.Oversized == next.Oversized
+	if !same || !slices.Equal(old.Members, next.Members) {
+		tx.Save(Followed, []byte(next.ID), &groupspb.FollowedRow{Name: next.Name, Members: next.Members, Access: uint32(next.Access), Oversized: next.Oversized})
+	}
+}
+
+// deleteView also ends all following, so that a later group with this ID starts without followers.
+func deleteView(tx *fsm.Tx, id string) {
+	old, followed := ViewOf(tx, id)
+	if !followed {
+		return
+	}
+
+	for _, name := range FollowersOf(tx, id) {
+		setFollower(tx, name, id, false)
+	}
+	saveView(tx, old, View{ID: id})
+	tx.Delete(Followed, []byte(id))
+}
+
+// moveInViews gives another JID a user's place as a member and as a follower; "" ends both.
+func moveInViews(tx *fsm.Tx, from, to string) {
+	links := linksOf(tx, from)
+	for _, id := range links.ShownIn {
+		old, _ := ViewOf(tx, id)
+		next := old
+		next.Members = withElement(withElement(slices.Clone(old.Members), from, false), to, to != "")
+		saveView(tx, old, next)
+	}
+
+	for _, id := range links.Follows {
+		if to != "" {
+			setFollower(tx, to, id, true)
+		}
+		Unfollow(tx, from, id)
+	}
+}
+
+const keptFollows = "follows" // group ID → log index of the group's creation
+
+func retainFollows(tx *fsm.Tx, name, alias string) {
+	for _, id := range linksOf(tx, name).Follows {
+		row, _ := loadGroup(tx, id)
+		user.Keep(tx, alias, keptFollows, id, binary.BigEndian.AppendUint64(nil, row.Created))
+	}
+}
+
+func restoreFollows(tx *fsm.Tx, alias, name string) {
+	for _, k := range user.TakeKept(tx, alias, keptFollows) {
+		if row, exists := loadGroup(tx, k.Key); exists && row.Created == binary.BigEndian.Uint64(k.Value) {
+			Follow(tx, name, k.Key, NoAccess) // until the following feature has checked the group
+		}
+	}
+}

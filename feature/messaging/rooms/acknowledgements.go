@@ -1,0 +1,265 @@
+package rooms
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	bots "muster/feature/identity/bots/state"
+	acks "muster/feature/messaging/acknowledgements/state"
+	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/revision"
+	"muster/feature/records/capture"
+	compliance "muster/feature/records/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// A message that requests acknowledgements is stored with the list of its readers: the room's members and occupants at
+// that moment. An acknowledgement changes one row. Only the reader's own clients and the author hear of it.
+
+// nsAcknowledge is the namespace of requests and acknowledgements (docs/xmpp.md).
+const nsAcknowledge = "urn:muster:acknowledge:0"
+
+// featureRequests tells a client that the room has requests to ask for.
+const featureRequests = nsAcknowledge + "#requests"
+
+const (
+	requestLifetime  = 365 * 24 * time.Hour
+	progressPause    = time.Second // between two counts that an author is sent
+	maxAcknowledging = 32          // acknowledgements that a node writes at a time
+	maxClientIDs     = 20          // of the versions of one message
+)
+
+// MessageState implements router.MessageStateful.
+func (*Feature) MessageState() fsm.Module { return acks.Module() }
+
+func (f *Feature) setUpAcknowledgements(reg *router.Registry) {
+	f.acknowledging = make(chan struct{}, maxAcknowledging)
+	reg.HandleIQ(router.Account, nsAcknowledge, "acknowledge", f.acknowledgeAtAccount)
+	reg.Watch(acks.Requests, f.requestChanged)
+	reg.Schedule(router.Job{Name: "acknowledgements", Every: time.Hour, Delayed: true, Step: f.deleteEndedRequests})
+}
+
+// withRequest returns a post with its request, and that request's attachment, if the author asks for acknowledgements or
+// corrects a message that did.
+func (r *room) withRequest(c *router.Ctx, o *occupant, out *stanza.Packet, asks bool) (*stanza.Packet, []byte, *stanza.Error) {
+	earlier := r.requestCorrectedBy(c, o, out)
+	if !asks && earlier.ID == "" || !isPost(out) {
+		return out, nil, nil
+	}
+	if err := checkDepartments(c.State()); err != nil {
+		return nil, nil, stanza.FromFault(err)
+	}
+	if acks.Count(c.Messages(), r.jid.String()) >= acks.MaxRequests {
+		return nil, nil, stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("this room has reached the limit of %d requests for acknowledgement in a year; send the message without one", acks.MaxRequests))
+	}
+
+	people := addMembers(c.State(), r.jid, r.present())
+	delete(people, o.user.String())
+	if len(people) > acks.MaxReaders {
+		return nil, nil, stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("acknowledgement can be requested from at most %d users; send the message without the request", acks.MaxReaders))
+	}
+
+	q := acks.Request{ID: rand.Text(), Author: o.id, ClientIDs: withClientIDs(earlier.ClientIDs, out)}
+	out = out.With(stanza.NewBuilder("").Leaf("request", nsAcknowledge, "id", q.ID).Bytes())
+	return out, acks.Attachment(q, earlier.ID, r.readers(c, o.user, people)), nil
+}
+
+// requestCorrectedBy returns the newest open request for the message that an occupant corrects; zero if there is none.
+func (r *room) requestCorrectedBy(c *router.Ctx, o *occupant, p *stanza.Packet) (newest acks.Request) {
+	id := revision.CorrectedID(p)
+	if id == "" || acks.Count(c.Messages(), r.jid.String()) == 0 {
+		return newest
+	}
+
+	acks.Each(c.Messages(), r.jid.String(), func(q acks.Request) {
+		named := q.Message == id || slices.Contains(q.ClientIDs, id)
+		if named && q.Author == o.id && !q.Closed && q.Number > newest.Number {
+			newest = q
+		}
+	})
+	return newest
+}
+
+// withClientIDs adds the IDs by which a correction can name a message. Those of the original are never dropped.
+func withClientIDs(earlier []string, p *stanza.Packet) []string {
+	all := slices.Clone(earlier[:min(len(earlier), maxClientIDs)])
+	origin, _ := p.Child(stanza.NSStanzaID, "origin-id")
+	for _, id := range []string{p.ID, p.Element(origin).Attr("id"), revision.CorrectedID(p)} {
+		if id != "" && !slices.Contains(all, id) {
+			all = append(all, id)
+		}
+	}
+	return all
+}
+
+// readers returns those of some people who can read an author's message: no disabled user, bot or user behind a wall.
+func (r *room) readers(c *router.Ctx, author jid.JID, people map[string]bool) (all []acks.Reader) {
+	for name := range people { // order: independent rows
+		who := jid.MustParse(name)
+		if r.f.r.Separated(author, who) {
+			continue
+		}
+
+		if present := r.users[who]; len(present) > 0 {
+			all = append(all, acks.Reader{Occupant: present[0].id, JID: name})
+		} else if !r.f.r.IsLocal(who) || isActivePerson(c.State(), name) {
+			all = append(all, acks.Reader{Occupant: r.occupantID(c, who), JID: name})
+		}
+	}
+	return all
+}
+
+func isActivePerson(r fsm.Reader, name string) bool {
+	status, exists := user.StatusOf(r, name)
+	return exists && status.Live() && bots.BotID(r, name) == 0
+}
+
+// acknowledgeAtAccount takes a local user's acknowledgement in the user's own actor, so that a crowd does not queue at the room.
+func (f *Feature) acknowledgeAtAccount(c *router.Ctx, iq *stanza.Packet) {
+	payload, _ := iq.Payload()
+	el := iq.Element(payload)
+	room, err := jid.Parse(el.Attr("room"))
+	switch {
+	case !c.Own(): // as for a user who does not exist
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
+	case err != nil || !f.isRoom(room) || iq.Type != stanza.TypeSet:
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "send an IQ of type set that names a room of this cluster")))
+	default:
+		f.acknowledge(c, iq, room.Bare(), el.Attr("id"))
+	}
+}
+
+// acknowledge answers once the acknowledgement is committed. The log decides whether the sender was asked.
+func (f *Feature) acknowledge(c *router.Ctx, iq *stanza.Packet, room jid.JID, id string) {
+	if err := checkDepartments(c.State()); err != nil {
+		c.ReplyFault(iq, err)
+		return
+	}
+
+	reader := iq.From.Bare()
+	occupant := occupantID(c.State(), room, reader)
+	q, known := acks.Get(c.Messages(), room.String(), id)
+	if !known {
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ItemNotFound, "this request for acknowledgement has ended, or has not reached your node yet")))
+		return
+	}
+	author := authorOf(c.State(), q)
+	if f.r.Separated(reader, author) {
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, router.WallText)))
+		return
+	}
+
+	notice := stanza.NewBuilder("").Leaf("acknowledged", nsAcknowledge, "id", id, "message", q.Message).Bytes()
+	var record *log.Entry
+	if f.recorder.Covers(room, reader, author) {
+		p := stanza.WithInner(stanza.KindMessage, "", "", iq.From, room, notice)
+		rec := compliance.Record{Type: compliance.Acknowledgement, From: iq.From.String(), To: room.String(), Room: room.String(), RealTo: author.String(), XML: p.AppendTo(nil)}
+		record = compliance.EventEntry(c.State(), rec, []byte(id+" "+occupant))
+	}
+
+	entry := acks.AcknowledgeEntry(room.String(), id, occupant, record)
+	c.Async(func(ctx context.Context) error { return f.writeAcknowledgement(ctx, entry) }, func(c *router.Ctx, err error) {
+		if err != nil {
+			c.ReplyFault(iq, err)
+			return
+		}
+		c.Reply(iq.Result(nil))
+		f.r.RoutePacket(stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", room, reader, notice))
+	})
+}
+
+// writeAcknowledgement keeps a crowd's acknowledgements out of the log's queue, where chat messages would wait behind them.
+func (f *Feature) writeAcknowledgement(ctx context.Context, entry *log.Entry) error {
+	select {
+	case f.acknowledging <- struct{}{}:
+		defer func() { <-f.acknowledging }()
+		return capture.Write(ctx, f.r, entry)
+	case <-ctx.Done():
+		return fault.New(fault.Unavailable, "room.acknowledge", "", "the server is busy with other acknowledgements; try again")
+	}
+}
+
+// authorOf returns the present JID of a request's author.
+func authorOf(control fsm.Reader, q acks.Request) jid.JID {
+	author, _ := jid.Parse(compliance.PresentName(control, q.AuthorJID, q.Time)) // the room wrote it
+	return author
+}
+
+// requestChanged sends an author the count of acknowledgements, at most once in progressPause.
+func (f *Feature) requestChanged(ch fsm.Change) {
+	if ch.After == nil {
+		return
+	}
+
+	key := fsm.SplitKey(ch.Key)
+	f.r.ActiveBackground(jid.MustParse(key[0]), func(c *router.Ctx) {
+		r, id := f.room(c), key[1]
+		if r.counting[id] {
+			return
+		}
+
+		if r.counting == nil {
+			r.counting = map[string]bool{}
+		}
+		r.counting[id] = true
+		r.after(c, progressPause, func(c *router.Ctx) {
+			delete(r.counting, id)
+			r.sendProgress(c, id)
+		})
+	})
+}
+
+func (r *room) sendProgress(c *router.Ctx, id string) {
+	q, ok := acks.Get(c.Messages(), r.jid.String(), id)
+	if !ok || q.Closed {
+		return
+	}
+
+	b := stanza.NewBuilder("").Open("progress", nsAcknowledge, "id", id)
+	writeCounts(b, q)
+	p := stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", r.jid, jid.JID{}, b.Bytes())
+	for _, o := range r.users[authorOf(c.State(), q)] {
+		for _, s := range o.seats {
+			if o.id == q.Author {
+				r.send(c, s, p)
+			}
+		}
+	}
+}
+
+func writeCounts(b *stanza.Builder, q acks.Request) {
+	b.Attr("asked", strconv.Itoa(q.Asked))
+	b.Attr("acknowledged", strconv.Itoa(q.Acknowledged))
+}
+
+// deleteEndedRequests deletes the requests that were replaced, have expired or have lost their message.
+func (f *Feature) deleteEndedRequests(ctx context.Context) (more bool, err error) {
+	messages := f.r.Messages()
+	oldest := compliance.DeletionTime(f.r.State(), time.Now()).Add(-requestLifetime)
+	boundary, _ := message.Moved(messages)
+
+	var ended []acks.Request
+	acks.Each(messages, "", func(q acks.Request) {
+		deleted := q.Number >= boundary.Number && !message.Archived(messages, q.Room, q.Number)
+		if q.Closed || deleted || q.Time.Before(oldest) {
+			ended = append(ended, q)
+		}
+	})
+
+	for _, q := range ended {
+		if err := capture.Write(ctx, f.r, acks.DeleteEntry(q.Room, q.ID)); err != nil {
+			return false, err
+		}
+	}
+	return len(ended) > 0, nil
+}
