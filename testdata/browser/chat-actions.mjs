@@ -419,6 +419,60 @@ try {
   });
   await immediate("leave-now", { at: ward, ...after("leave-room"), done: bookmarks(new RegExp(ward), false), shown: listed(ward, false) });
 
+  // ---- user groups and announcements
+
+  const team = `Team ${tag}`, ACKNOWLEDGE = "urn:muster:acknowledge:0";
+  const followed = (wanted) => matches(() => answer(own, xml("groups", "urn:muster:groups:0")), /<followed/, wanted);
+  const groupCard = (name) => async (tab) => {
+    await tab.press("leap");
+    await tab.fill("#seek", team);
+    await tab.click("#found [data-do=group-card]");
+    await tab.has(`#sheet [data-do=${name}]`);
+  };
+  muster("usergroup", "create", team, ben.jid, carla.jid);
+  muster("settings", "set", "search.groups", `Team *`);
+  await immediate("follow", { prepare: groupCard("follow"), done: followed(true), shown: groupCard("unfollow") });
+  await queued("a message to a contact group", {
+    controls: ["broadcast-now"], pending: "Pending", stanza: "Rounds at nine", shown: (tab) => tab.has(".say", "Rounds at nine"),
+    run: contacts((tab) => tab.click(`[data-do=broadcast][data-group="${team}"]`).then(() => tab.fill("#broadcast-text", "Rounds at nine")).then(() => tab.submit("broadcast-now"))),
+  });
+  await eventually(async () => assert.equal(toCarla.filter((s) => s.getChildText("body") === "Rounds at nine").length, 1));
+  await immediate("unfollow", { prepare: groupCard("unfollow"), done: followed(false), shown: groupCard("follow") });
+
+  const news = `news-${tag}@conference.${cluster().domain}`;
+  muster("room", "create", news, "--owner", ann.jid);
+  await peers[1].join(news);
+  await second.has(`.talks [data-key="${news}"]`);
+  await immediate("configure-announcements", {
+    at: news, run: (tab) => tab.submit("configure-announcements"), done: matches(() => answer(own, xml("query", "http://jabber.org/protocol/disco#info"), news), /muc_moderated/),
+    prepare: (tab) => form("configure-announcements", ["announcement-settings"], { "#room-posters": ben.jid }).prepare(tab).then(() => tab.click("#sheet [name=announcements]")),
+    shown: (tab) => tab.press("announcement-settings").then(() => tab.has("#room-posters", ben.jid)),
+  });
+  await immediate("acknowledge", {
+    at: news, before: () => peers[1].post(news, ["Fire drill at ten"], xml("request", ACKNOWLEDGE)), prepare: (tab) => tab.has("[data-do=acknowledge]"),
+    done: matches(() => answer(own, xml("requests", ACKNOWLEDGE), news), /state="acknowledged"/), shown: (tab) => tab.has(".request", "You acknowledged").then(() => tab.lacks(".pending-requests")),
+  });
+  await immediate("remind", {
+    at: news, before: () => second.press("ask-acknowledgement").then(() => write(second, "Please confirm")), done: async () => benHas("<reminder") > 0,
+    prepare: (tab) => tab.click(".mine [data-do=missing]").then(() => tab.has("#missing", "Ben")), shown: (tab) => tab.has(".mine .request", "0 of 1"),
+  });
+  await step("a mention of a large group is confirmed first", async () => {
+    tested.push("mention-group-now");
+    const crowd = Array.from({ length: 101 }, (_, n) => `crowd${n}-${tag}@${cluster().domain}`), file = join(dirname(picture), "crowd.csv");
+    writeFileSync(file, ["user,password", ...crowd.map((jid) => `${jid},${ann.password}`)].join("\n"));
+    muster("user", "import", file);
+    muster("usergroup", "add", team, ...crowd);
+    muster("room", "add-group", news, team);
+    await second.open(news);
+    await second.fill("#text", `@${team} hello`);
+    await second.has(".compose-hint", "103");
+    await second.submit();
+    await second.press("mention-group-now");
+    await eventually(async () => assert.equal(benHas("urn:muster:groups:0#"), 1));
+    muster("room", "destroy", news);
+    muster("settings", "reset", "search.groups");
+  });
+
   // ---- the account
 
   const status = (pattern, wanted) => matches(() => items(STATUS), pattern, wanted);

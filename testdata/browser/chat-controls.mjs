@@ -11,7 +11,8 @@ const local = `absence add-people all-files allow attach block cancel card chat-
   forward-to go guide hurry insert-link install installation invite latest leap leave-room logins make-room members mention mentions message-link microphone
   moderate more-mentions more-results more-rooms new-conversation occupants on-phone password pick pins presence quiet-hours react react-any reactors reload
   reload-now remove-member retract revoke-webhook room-settings saved search search-again search-here search-on search-stop settings shortcuts show show-pin
-  show-saved stay-active test-alert theme to to-mention to-unread toggle-group topic unfriend view webhooks`;
+  show-saved stay-active test-alert theme to to-mention to-unread toggle-group topic unfriend view webhooks
+  announcement-settings ask-acknowledgement broadcast department group-card missing show-request`;
 
 /** They need a service or a state of their own, and are not taken through a cut network. The key is the script for their feature. */
 const elsewhere = {
@@ -19,6 +20,7 @@ const elsewhere = {
   "chat-softphone": "call-complete call-swap connect-calls consult dial voicemail",
   "chat-webhooks": "create-webhook revoke-webhook-now",
   "chat-sending": "drop retry",
+  "chat-departments": "export-missing",
   "chat-reading": "read-all",
   "chat-compose": "meeting",
   "chat-basics": "desk-call enter log-out log-out-now",

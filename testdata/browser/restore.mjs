@@ -4,27 +4,18 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdtempSync, readdirSync, rmSync, writeFileSync } from "node:fs";
-import { createServer } from "node:net";
+import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 
 import { browse, chat, cluster, console_, inspectPage, logIn, muster, PATIENCE, press, says, xml } from "./desk.mjs";
+import { freePort, restore } from "./restored-node.mjs";
 
 const problems = [], children = [], { domain, nodes } = cluster();
 const work = mkdtempSync(tmpdir() + "/restore."), database = mkdtempSync(tmpdir() + "/postgres.");
 const UPLOAD = "urn:xmpp:http:upload:0", ATTACHMENT = "price list", UNHELD = "lunch at noon";
 process.env.MUSTER_PASSPHRASE = "a long enough passphrase";
-
-/** @returns {Promise<number>} a free loopback port */
-async function freePort() {
-  const server = createServer().listen(0, "127.0.0.1");
-  await once(server, "listening");
-  const { port } = server.address();
-  await once(server.close(), "close");
-  return port;
-}
 
 /**
  * Waits for a condition; an exception counts as false.
@@ -68,27 +59,6 @@ async function send(from, to, text, content) {
   await xmpp.send(xml("message", { type: "chat", to }, xml("body", {}, text)));
   await xmpp.iqCaller.get(xml("ping", { xmlns: "urn:xmpp:ping" }), domain, PATIENCE);
   await xmpp.stop();
-}
-
-/** Restores the backup as a new cluster of one node, to which desk.mjs then refers. */
-async function restore() {
-  const [peer, https] = [await freePort(), await freePort()], config = work + "/musterd.yaml";
-  execFileSync("openssl", ["req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256", "-nodes", "-subj", "/CN=" + domain,
-    "-addext", "subjectAltName=DNS:" + domain, "-keyout", work + "/key.pem", "-out", work + "/cert.pem"], { stdio: "ignore" });
-  writeFileSync(config, `data: data
-name: restored
-cluster: {listen: "127.0.0.1:${peer}", advertise: "127.0.0.1:${peer}"}
-client: {listen: off, tls_listen: "127.0.0.1:${await freePort()}"}
-https: {listen: "127.0.0.1:${https}"}
-server: {listen: off}
-certificates: {cert: cert.pem, key: key.pem}
-`);
-  execFileSync(process.env.BIN + "/muster", ["--config", config, "restore", "-q", work + "/nightly.mbk"]);
-  children.push(spawn(process.env.BIN + "/musterd", ["--config", config], { stdio: "ignore" }));
-  writeFileSync(work + "/cluster.json", JSON.stringify({ ...cluster(), nodes: [{ data: work + "/data", addresses: { https: "127.0.0.1:" + https } }] }));
-  process.env.CLUSTER = work + "/cluster.json";
-  await until("the restored node is ready", () => existsSync(work + "/data/admin.sock") && muster("status", "--check") !== undefined);
-  muster("backup", "confirm-restore");
 }
 
 const { browser, page } = await browse((text) => problems.push(text));
@@ -135,7 +105,7 @@ try {
   muster("compliance", "release", "Case 41", "--reason", "done");
   for (const user of [officer, trader, colleague]) muster("user", "delete", "--yes", user.jid);
 
-  await restore();
+  await restore(work, children, until);
   muster("user", "delete", "--yes", trader.jid);
   muster("settings", "set", "retention.grace", "0");
   await until("retention runs", () => !muster("compliance", "search").includes(UNHELD));

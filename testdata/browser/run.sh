@@ -53,7 +53,7 @@ if [ "${SOFTPHONE:-}" = only ]; then
 	ONLY='chat-softphone softphone'
 fi
 if [ "${1:-}" = --install ]; then
-	packages firefox-esr libnss3-tools profanity tmux slapd postgresql "${IDP_PACKAGES[@]}" "${DESKTOP_PACKAGES[@]}"
+	packages firefox-esr libnss3-tools profanity tmux slapd ldap-utils postgresql "${IDP_PACKAGES[@]}" "${DESKTOP_PACKAGES[@]}"
 	install_probe
 	exit
 fi
@@ -188,6 +188,8 @@ node "$HERE/sso.mjs"
 node "$HERE/compliance.mjs"
 node "$HERE/live.mjs"
 node "$HERE/restore.mjs"
+packages ldap-utils
+node "$HERE/chat-departments.mjs"
 
 # The interface for programs keeps to its own description, for whatever a program sends.
 install_probe

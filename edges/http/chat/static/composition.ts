@@ -19,6 +19,8 @@ export class Composition {
   /** The draft is kept during an edit. */
   readonly edit = signal<{ message: Message, text: string }>();
   readonly attachments = signal<Attachment[]>([]);
+  /** Whether the next message asks for acknowledgement. The room itself asks again for a correction. */
+  readonly asks = signal(false);
   /** Counts the changes of the draft, which the store owns. */
   readonly #revision = signal(0);
   #typingTimer = 0;
@@ -30,7 +32,7 @@ export class Composition {
     return this.edit.value?.text ?? this.talk.draft;
   }
 
-  get sendable(): boolean { return !!this.text.trim() || (!this.edit.value && this.attachments.value.some((a) => !a.tooLarge)); }
+  get sendable(): boolean { return !!this.text.trim() || (!this.edit.value && !this.asks.value && this.attachments.value.some((a) => !a.tooLarge)); }
 
   /** Takes the text of the message field. */
   type(text: string): void {
@@ -78,11 +80,12 @@ export class Composition {
     this.attachments.value = this.attachments.value.filter((other) => other !== attachment);
   }
 
-  send(): void {
+  /** confirmed: the user has agreed to mention a large group. */
+  send(confirmed = false): void {
     if (!this.sendable) return;
     const { s, talk, reply: { value: reply }, edit: { value: edit } } = this;
     const text = toStyling(this.text.replace(/^[ \n]+/, '').trimEnd()); // a leading tab is an empty table cell
-    const message = text ? outgoing(s, talk, text, { repliesTo: reply, original: edit?.message }) : undefined;
+    const message = text ? outgoing(s, talk, text, { repliesTo: reply, original: edit?.message, asks: !edit && this.asks.value, confirmed }) : undefined;
     clearTimeout(this.#typingTimer);
     talk.wrote = false; // the message carries the chat state
     talk.fresh = undefined;
@@ -91,6 +94,7 @@ export class Composition {
       if (text !== edit.message.text) s.talks.say(talk, { ...message, replaces: edit.message.origin || edit.message.id });
       return;
     }
+    this.asks.value = false;
     this.#markAnswered(reply);
     const files = this.attachments.value.filter((a) => !a.tooLarge);
     const fileReply = message ? undefined : outgoing(s, talk, '', { repliesTo: reply }).reply;

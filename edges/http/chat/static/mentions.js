@@ -3,11 +3,12 @@
 import { knownOccupants } from './known-occupants.js';
 import { aliases, fold, foldText, hasWholeName, letter, matchesStarts, standsAlone, textNames, withoutHonorific } from './name-match.ts';
 import { fence } from './styling.js';
+import { groupsNamespace } from './user-groups.ts';
 import { child, children, ns, textOf, xml } from './xml.js';
 
-/** @typedef {{name: string, accountName?: string, jid?: string, target: string, present: boolean}} Member `target` is the JID that a reference to the member may disclose. */
-/** @typedef {{users: string[], group?: 'all' | 'here', rest?: string}} Mentioned `users` holds JIDs and occupant IDs, and `rest` the body without their names. */
-/** @typedef {{names: string[], localpart: string, ids: string[], roomNames?: import('./name-match.ts').KnownNames}} Identity */
+/** @typedef {{name: string, accountName?: string, jid?: string, target: string, present: boolean, count?: number}} Member Only a user group has a `count`. `target` is the JID that a reference to the member may disclose. */
+/** @typedef {{users: string[], group?: 'all' | 'here', userGroups?: string[], rest?: string}} Mentioned `users` holds JIDs and occupant IDs, `userGroups` IDs, and `rest` the body without their names. */
+/** @typedef {{names: string[], localpart: string, ids: string[], groups?: {id: string, name: string}[], roomNames?: import('./name-match.ts').KnownNames}} Identity */
 
 const nsReference = 'urn:xmpp:reference:0', nsMentions = 'urn:xmpp:mentions:0';
 const atSigns = new RegExp(`(?<!${letter}|/)[@＠]`, 'gu');
@@ -131,30 +132,35 @@ export const readMentions = (stanza) => {
       references.push(el);
     } else if (!silent && el.getAttribute('mentions') === `${nsMentions}#channel` && mentioned.group !== 'all') {
       mentioned.group = child(el, 'active') ? 'here' : 'all';
+    } else if (el.getAttribute('mentions')?.startsWith(`${groupsNamespace}#`)) {
+      (mentioned.userGroups ??= []).push(el.getAttribute('mentions').slice(groupsNamespace.length + 1));
     }
   }
 
   if (references.length) mentioned.rest = unreferenced(textOf(stanza, 'body', ns.client), references);
-  return mentioned.users.length || mentioned.group ? mentioned : undefined;
+  return mentioned.users.length || mentioned.group || mentioned.userGroups ? mentioned : undefined;
 };
 
 /** @type {(session: any, room: string, message: {time: number, live?: boolean}) => Identity} The user at the time of a message. */
-export const ownIdentity = ({ me, rooms, people, inbox }, room, { time, live }) => {
+export const ownIdentity = ({ me, rooms, people, inbox, groups }, room, { time, live }) => {
   const former = !live && inbox.formerJIDs.find((/** @type {{until: number}} */ { until }) => time < until);
   const jid = former ? former.jid : me, localpart = jid.split('@')[0];
   if (!jid) return { names: [], localpart, ids: [] };
   const [name, nick] = [people.name(me), rooms.at(room)?.nick ?? people.name(me)]
     .map((text) => (text === me.split('@')[0] ? localpart : text)); // a default name changes with the JID
-  return { names: [nick, name], localpart, ids: [jid, `${room}/${nick}`, rooms.at(room)?.me].filter(Boolean) };
+  return { names: [nick, name], localpart, ids: [jid, `${room}/${nick}`, rooms.at(room)?.me].filter(Boolean), groups: groups?.own };
 };
 
 /** @type {(identity: Identity, mentioned?: Mentioned) => boolean} */
 const isReferenced = ({ ids }, mentioned) => !!mentioned?.users.some((user) => ids.some((id) => id.toLowerCase() === user.toLowerCase()));
 
+/** @type {(identity: Identity, mentioned?: Mentioned) => string[]} The names of the user's groups that are mentioned. */
+const ownGroups = ({ groups = [] }, mentioned) => groups.filter(({ id }) => mentioned?.userGroups?.includes(id)).map(({ name }) => name);
+
 /** @type {(identity: Identity, mentioned?: Mentioned) => RegExp} Captures the words that address the user. */
 export const mentionPattern = (identity, mentioned) => {
   const { names, localpart } = identity;
-  const prefixed = [...names.flatMap(aliases), localpart, ...mentioned?.group ? ['all', 'here'] : []].filter(Boolean).sort((a, b) => b.length - a.length);
+  const prefixed = [...names.flatMap(aliases), localpart, ...ownGroups(identity, mentioned), ...mentioned?.group ? ['all', 'here'] : []].filter(Boolean).sort((a, b) => b.length - a.length);
   const words = [...prefixed.flatMap((name) => [`@${name}`, `＠${name}`]), ...names].map((word) => word.replace(/[\\^$.*+?()[\]{}|/]/g, '\\$&'));
   return new RegExp(`(?<!${letter})(${words.join('|') || '(?!)'})(?!${letter})`, 'iu');
 };
@@ -162,7 +168,7 @@ export const mentionPattern = (identity, mentioned) => {
 /** @type {(identity: Identity, message: {text?: string, mentioned?: Mentioned, live?: boolean, reply?: {to?: string}}) => boolean} */
 export const mentionsUser = (identity, { text = '', mentioned, live, reply }) => {
   if (reply?.to && isReferenced(identity, { users: [reply.to, reply.to.split('/')[0]] })) return true;
-  if (mentioned?.group === 'all' || (mentioned?.group === 'here' && live) || isReferenced(identity, mentioned)) return true;
+  if (mentioned?.group === 'all' || (mentioned?.group === 'here' && live) || isReferenced(identity, mentioned) || ownGroups(identity, mentioned).length) return true;
 
   const unquoted = (mentioned?.rest ?? text).replace(/^>.*/gm, '');
   return mentioned?.users.length ? hasWholeName(unquoted, identity.names, identity.roomNames)

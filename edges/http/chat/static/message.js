@@ -34,6 +34,7 @@ export function read(el) {
       case `${ns.sfs} file-sharing`: m.file = { ...describe(child(c, 'file', ns.file)), ...m.file }; break;
       case 'urn:xmpp:styling:0 unstyled': m.unstyled = true; break;
       case `${ns.occupant} occupant-id`: m.occupant = id; break;
+      case `${ns.acknowledge} request`: m.request = id ?? undefined; break;
       case 'urn:muster:bot:0 bot': m.bot = true; break;
       case `${ns.invite} x`: m.invites = true; break;
     }

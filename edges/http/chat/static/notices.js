@@ -1,14 +1,14 @@
 // Texts that replace content which the web chat cannot display.
 
 import { tr } from './texts.js';
-import { child } from './xml.js';
+import { child, ns } from './xml.js';
 
 const omemo = ['eu.siacs.conversations.axolotl', 'urn:xmpp:omemo:1', 'urn:xmpp:omemo:2'];
 const otherEncryption = ['urn:xmpp:eme:0', 'urn:xmpp:openpgp:0', 'jabber:x:encrypted'];
 
 /**
  * @param {Element} el a message stanza
- * @returns {{notice: 'encrypted' | 'call' | 'added', text: string} | undefined}
+ * @returns {{notice: 'encrypted' | 'call' | 'added' | 'reminder', text: string} | undefined}
  */
 export function noticeFor(el) {
   const added = el.getAttribute('type') === 'groupchat' && !el.getAttribute('from')?.includes('/') && child(el, 'added', 'urn:muster:rooms');
@@ -16,6 +16,9 @@ export function noticeFor(el) {
     const name = added.getAttribute('name');
     return { notice: 'added', text: name ? tr`${name} was added to the group chat.` : tr`A user was added to the group chat.` };
   }
+
+  const reminder = /^[^@/]+$/.test(el.getAttribute('from') ?? '') && child(el, 'reminder', ns.acknowledge);
+  if (reminder) return { notice: 'reminder', text: tr`A message in ${reminder.getAttribute('name') || reminder.getAttribute('room')} awaits your acknowledgement.` };
 
   const find = (/** @type {string[]} */ namespaces) => [...el.children].find((c) => namespaces.includes(c.namespaceURI ?? ''));
   const envelope = find(omemo);

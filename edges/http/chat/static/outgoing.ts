@@ -7,10 +7,11 @@ import type { Conversation, Session } from './model.d.ts';
 import { permitted } from './owner.js';
 import { summary } from './summary.ts';
 import type { Message } from './timeline.js';
+import { groupsNamespace } from './user-groups.ts';
 import { child, children, ns, parse, serialize, textOf, xml } from './xml.js';
 
-/** original is the message that is being edited. */
-interface Context { repliesTo?: Message, original?: Message }
+/** original is the message that is being edited. asks: for acknowledgement. confirmed: the mention of a large group. */
+interface Context { repliesTo?: Message, original?: Message, asks?: boolean, confirmed?: boolean }
 
 /** The elements that do not depend on the text. */
 const keptElements = new Set(['thread', 'subject', 'spoiler', 'unstyled', 'file-sharing']);
@@ -60,7 +61,8 @@ export function outgoing(s: Session, talk: Conversation, text: string, context: 
   function extra(offset: number) {
     const found = mentions?.(offset);
     const kept = children(el).filter(({ localName, namespaceURI }) => keptElements.has(localName) || namespaceURI === ns.oob);
-    return [found, [...kept, ...keptMentions(el, text, offset, found)].map(serialize)];
+    const flags = [context.asks && xml`<request xmlns='${ns.acknowledge}'/>`, context.confirmed && xml`<confirmed xmlns='${groupsNamespace}'/>`];
+    return [found, flags, [...kept, ...keptMentions(el, text, offset, found)].map(serialize)];
   }
 
   return { text, extra, reply: replyOf(s, talk, context) };

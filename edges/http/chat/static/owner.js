@@ -30,6 +30,11 @@ export function readPermissions(query) {
 /** Whether the user has the permission 'mentionAll' or 'pin'. */
 export const permitted = (room, permission) => ({ moderator: ['moderators', 'participants'], participant: ['participants'] }[role(room)] ?? []).includes(room.permissions?.[permission]);
 
+export const isModerator = (room) => role(room) === 'moderator';
+
+/** Whether the user only reads a room for announcements. */
+export const onlyReads = (room) => !!room?.features?.has('urn:muster:rooms#announcements') && room.people.get(room.nick)?.role === 'visitor';
+
 export const maySetTopic = (room) => role(room) === 'moderator' || (role(room) === 'participant' && !!room.openSubject);
 
 export const mayInvite = (room) => mayManage(room) || (!!room.here && !!room.features && (!room.closed || room.openInvites));

@@ -214,6 +214,7 @@ export class People {
         const org = child(v, 'ORG');
         this.cards.set(jid, {
           name: textOf(v, 'FN') || textOf(v, 'NICKNAME'), title: [textOf(v, 'TITLE') || textOf(v, 'ROLE'), textOf(org, 'ORGUNIT') || textOf(org, 'ORGNAME')].filter(Boolean).join(', '),
+          department: textOf(org, 'ORGUNIT'),
           phones: children(v, 'TEL').map((t) => ({ number: textOf(t, 'NUMBER') || t.textContent.trim(), cell: !!child(t, 'CELL') })).filter((t) => t.number),
           mails: children(v, 'EMAIL').map((t) => textOf(t, 'USERID') || t.textContent.trim()).filter(Boolean),
         });

@@ -13,7 +13,7 @@ export function isTemporary(error: unknown): boolean {
  * Calls load, and again after each temporary failure, until the session ends. The result is never rejected, and waits
  * only for the first attempt.
  */
-export async function keepTrying(stream: { state: string, sessions: number }, load: () => Promise<unknown>, delay = firstDelay): Promise<void> {
+export async function keepTrying(stream: { state?: string, sessions: number }, load: () => Promise<unknown>, delay = firstDelay): Promise<void> {
   const { sessions } = stream;
   try {
     await load();

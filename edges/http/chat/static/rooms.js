@@ -284,6 +284,7 @@ export class Rooms {
     room.features = new Set(children(info, 'feature').map((f) => f.getAttribute('var')));
     if (room.list) room.list.count = Number(infoField(info, 'muc#roominfo_occupants')) || room.list.count;
     room.permissions = readPermissions(info);
+    this.session.acknowledgements.described(room.jid, room.features);
     const denies = (option) => ['0', 'false'].includes(infoField(info, `muc#roomconfig_${option}`)); // a room that does not say may allow it
     Object.assign(room, { openSubject: !denies('changesubject'), openInvites: !denies('allowinvites') });
     this.#refreshPins(room);

@@ -1,6 +1,7 @@
 // Somebody who is logged in: their stream, and all that comes over it.
 
 import { AccountSettings, unloadedSettings } from './account-settings.ts';
+import { Acknowledgements } from './acknowledgements.ts';
 import { Alerts } from './alerts.ts';
 import { Announcements } from './announcements.js';
 import { Archive } from './archive.js';
@@ -29,6 +30,7 @@ import { Stream } from './stream.js';
 import { Takeover } from './takeover.ts';
 import { toBase64 } from './scram.js';
 import { tr } from './texts.ts';
+import { UserGroups } from './user-groups.ts';
 import { child, children, ns, textOf, xml } from './xml.js';
 
 const features = [ns.caps, ns.states, ns.info, ns.receipts, ns.markers, ns.correct, ns.reactions, ns.reply, ns.retract, ns.invite, ns.ping, 'urn:xmpp:styling:0',
@@ -59,6 +61,8 @@ export class Session {
     this.push = new WebPush(this);
     this.preferences = new Preferences(this);
     this.people = new People(this);
+    this.groups = new UserGroups(this);
+    this.acknowledgements = new Acknowledgements(this);
     this.rooms = new Rooms(this);
     this.talks = new Conversations(this);
     this.inbox = new Inbox(this);
@@ -134,6 +138,7 @@ export class Session {
     this.away = this.next = undefined;
     this.changed();
     if (!fresh || document.visibilityState !== 'visible') stream.look(document.visibilityState === 'visible');
+    if (!fresh && talks.ready && !sameConnection) { this.groups.reload(); this.acknowledgements.resumed(); }
     if (!fresh && talks.ready) { talks.outbox.flush(); rooms.rejoin(); this.alerts.catchUp(talks.resume(true, sameConnection)); people.lookup.flush(); return; } // else the setup below was interrupted
     this.me = bare(stream.jid) || this.me;
     if (fresh) talks.outbox.restart();
@@ -148,6 +153,7 @@ export class Session {
       this.#load(() => this.#items(statusNode).then((items) => this.#takeChoices(items, true))),
       this.#load(() => people.load()),
       this.#load(() => this.blocking.load()),
+      this.#load(() => this.groups.load()),
       this.preferences.load(),
       this.#load(() => this.inbox.loadFormerJIDs()),
       this.#load(() => this.loadMarkers()),
@@ -276,6 +282,7 @@ export class Session {
     if (el.localName === 'presence') { if (!this.rooms.presence(el)) this.people.presence(el); return; }
     if (el.localName === 'iq') { this.#answer(el); return; }
     if (this.inbox.took(el) || this.archive.took(el) || this.talks.renames.took(el) || this.pauses.took(el)) return;
+    if (this.groups.took(el) || this.acknowledgements.took(el)) return;
     const own = !from || bare(from) === this.me;
     const event = child(el, 'event', ns.event);
     this.people.temporary.take(from, child(event, 'items'));

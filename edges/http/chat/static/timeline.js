@@ -51,6 +51,7 @@ import { Ranges } from './ranges.js';
  * @property {string} [problem] why it failed
  * @property {string} [sent] the stanza, if this page sent it
  * @property {string} [replaces]
+ * @property {string} [request] the ID of its request for acknowledgement
  * @property {string} [retracts]
  * @property {boolean} [moderated] the retraction comes from the room itself
  * @property {{id: string, with: string[]}} [reacts]
@@ -291,7 +292,8 @@ export class Timeline {
    */
   #absorb(entry, m) {
     if (m.sid) this.#bySid.set(entry.m.sid = m.sid, entry);
-    if (!m.gone && (m.live || entry.content.gone || m.text === entry.content.text)) return;
+    const asked = m.request && !entry.content.request && !entry.content.gone; // the room has added the request's ID
+    if (!m.gone && !asked && (m.live || entry.content.gone || m.text === entry.content.text)) return;
     entry.content = contentOf(m);
     this.#compute(entry.target ?? entry);
   }

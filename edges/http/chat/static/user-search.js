@@ -1,5 +1,6 @@
 // One search of the user directory (XEP-0055), page by page (XEP-0059).
 
+import { groupsNamespace, readGroup } from './user-groups.ts';
 import { child, children, form, ns, textOf, xml } from './xml.js';
 
 /** @typedef {{jid: string, name: string, title: string}} User title includes the department */
@@ -16,12 +17,16 @@ function readUser(item) {
 export class UserSearch {
   /** @type {User[]} */
   users = [];
+  /** @type {import('./user-groups.ts').UserGroup[]} */
+  groups = [];
   /** The number of results that are not loaded yet. */
   remaining = 0;
   /** Whether the server may have more matches than it returns. */
   truncated = false;
   /** @type {Record<string, string>} */
   #fields;
+  /** The server's cursor after the loaded users. */
+  #last = '';
 
   /**
    * @param {any} session
@@ -34,13 +39,15 @@ export class UserSearch {
 
   /** Loads the next page. @returns {Promise<void>} */
   async more() {
-    const after = this.users.at(-1)?.jid;
+    const after = this.#last;
     const page = xml`<set xmlns='${ns.rsm}'><max>${pageSize}</max>${after && xml`<after>${after}</after>`}</set>`;
-    const request = xml`<query xmlns='${ns.search}'>${form(ns.search, this.#fields)}${page}</query>`;
+    const request = xml`<query xmlns='${ns.search}'>${form(ns.search, this.#fields)}${page}<groups xmlns='${groupsNamespace}'/></query>`;
     const query = child(await this.session.stream.set(request, `search.${this.session.domain}`), 'query');
-    if (after !== this.users.at(-1)?.jid) return; // a concurrent call has loaded this page
+    if (after !== this.#last) return; // a concurrent call has loaded this page
     const found = children(child(query, 'x', ns.data), 'item').map(readUser), count = Number(textOf(child(query, 'set'), 'count'));
     this.users.push(...found);
+    this.#last = textOf(child(query, 'set'), 'last') || (found.at(-1)?.jid ?? after);
+    if (!after) this.groups = children(child(query, 'groups', groupsNamespace), 'group').map(readGroup);
     this.remaining = found.length && Math.max(0, count - this.users.length);
     this.truncated = count >= serverLimit;
   }

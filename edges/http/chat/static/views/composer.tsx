@@ -14,9 +14,11 @@ import { permitted } from '../owner.js';
 import { pastedText } from '../paste.js';
 import { summary } from '../summary.ts';
 import { tr } from '../texts.ts';
+import { ns } from '../xml.js';
 import { action } from './dialog.tsx';
 import { pickEmoji } from './emoji-picker.tsx';
 import { dropping } from './file-drop.ts';
+import { confirmGroupMentions, groupMentionHint } from './group-mentions.ts';
 import { Icon, Strokes, Tool } from './icon.tsx';
 import { MentionPicker, useMentionPicker } from './mention-picker.tsx';
 import { fieldOf, type MessageField } from './message-field.ts';
@@ -76,6 +78,9 @@ function hint({ s, talk }: Props, field: MessageField): string | null {
   if (room?.here && !permitted(room, 'mentionAll') && /@(?:all|here)/i.test(value) && findMentions(value, []).length > 0) {
     return tr`You cannot use @all or @here in this room. They will notify nobody.`;
   }
+  const groups = room && groupMentionHint(s, talk, value);
+  if (groups) return groups;
+  if (field.composition.asks.value && !field.composition.edit.value) return tr`Readers are asked to acknowledge this message.`;
   return inCodeBlock({ value, selectionStart: field.cursor.value.at, selectionEnd: 0 }) ? tr`In a code block, Enter starts a new line and Ctrl+Enter sends.` : null;
 }
 
@@ -127,9 +132,11 @@ export function Composer({ s, talk, hidden }: Props & { hidden: boolean }) {
 
   function send() {
     if (!composition.sendable) return;
-    composition.send();
-    field.stopSuggesting();
-    spoke();
+    confirmGroupMentions(s, talk, field.value, (confirmed) => {
+      composition.send(confirmed);
+      field.stopSuggesting();
+      spoke();
+    });
   }
 
   /** Returns what a key does, unless it is left to the browser. */
@@ -189,6 +196,10 @@ export function Composer({ s, talk, hidden }: Props & { hidden: boolean }) {
           <Tool class="emoji" icon="smile" label={tr`Emoji`} data-do="emojis" aria-haspopup="dialog"
             onClick={action(() => pickEmoji(s, (emoji) => { field.resume(); field.insert(emoji); }))} />
           <MeetingButton s={s} talk={talk} />
+          {s.rooms.at(talk.jid)?.features?.has(ns.acknowledge) && !composition.edit.value && (
+            <Tool icon="check" label={tr`Ask for acknowledgement`} data-do="ask-acknowledgement" aria-pressed={composition.asks.value}
+              onClick={action(() => { composition.asks.value = !composition.asks.value; })} />
+          )}
           <Tool icon="format" label={tr`Formatting`} data-do="formatting" aria-expanded={toolbarOpen.value} onClick={action(() => { toolbarOpen.value = !toolbarOpen.value; })} />
           <div class={toolbarOpen.value ? 'formatting open' : 'formatting'}><Toolbar field={field} /></div>
           <Tool class="send" type="submit" icon="send" label={tr`Send`} title={tr`Send (Enter)`} disabled={!composition.sendable} />

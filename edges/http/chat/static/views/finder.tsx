@@ -3,8 +3,10 @@
 import { useEffect, useState } from 'preact/hooks';
 import { isSearchText } from '../message-search.ts';
 import { tr } from '../texts.ts';
+import type { UserGroup } from '../user-groups.ts';
 import { Face } from './face.tsx';
 import { Combobox, closeFinder, command, finderIsOpen, openFinder, type Option } from './finder-dialog.tsx';
+import { openGroupCard } from './group-card.tsx';
 import { joinRoom } from './join-room.tsx';
 import { searchMessages } from './message-search.tsx';
 import { newConversation, roomCommands } from './new-conversation.tsx';
@@ -13,7 +15,11 @@ import { openConversation } from './router.ts';
 import { useSession } from './session.ts';
 import { UserResult, fits, typingPause, useListedPresence, useUserResults, type FoundUser } from './user-results.tsx';
 
+const firstGroups = 3; // the others follow the directory's users
+
 export function openSearch(): void { openFinder(<Finder />); }
+
+export function searchFor(words: string): void { openFinder(<Finder initial={words} />); }
 
 export function toggleSearch(): void { if (finderIsOpen()) closeFinder(); else openSearch(); }
 
@@ -31,9 +37,9 @@ function useListedRooms(words: string): ListedRoom[] {
   return found.words === words ? found.rooms : [];
 }
 
-function Finder() {
+function Finder({ initial = '' }: { initial?: string }) {
   const s = useSession(), { rooms } = s;
-  const [text, setText] = useState('');
+  const [text, setText] = useState(initial);
   const words = text.trim(), results = useUserResults(words, { withSelf: true }), listed = useListedRooms(words);
   useEffect(() => { void rooms.loadMemberships(); }, []);
 
@@ -42,16 +48,21 @@ function Finder() {
     key: jid, name: rooms.at(jid) ? 'go' : 'join', jid, run: rooms.at(jid) ? go(jid) : () => joinRoom(jid, name),
     content: <><Face jid={jid} name={name} room /><span><b>{name}</b><small>{about}</small></span><small class="clip">{rooms.isGroupChat(jid) ? tr`Group chat` : tr`Room`}</small></>,
   });
+  const group = (found: UserGroup): Option => ({
+    ...command('group-card', 'people', found.name, s.groups.follows(found.id) ? tr`Group that you follow` : tr`Group`, () => { closeFinder(); openGroupCard(found); }), key: found.id,
+  });
   const own = [...new Set<string>([...rooms.all.keys(), ...rooms.memberships.keys()])].filter((jid) => fits(words, s.name(jid), jid));
   const about = (joined?: { list?: { count: number }, people: Map<string, unknown> }) => (joined ? occupants(joined.list?.count ?? joined.people.size) : tr`You are a member`);
   const all = [
     ...results.users.slice(0, results.known).map(user),
     ...own.map((jid) => room(jid, s.name(jid), about(rooms.at(jid)))),
+    ...results.groups.slice(0, firstGroups).map(group),
     ...results.users.slice(results.known).map(user),
+    ...results.groups.slice(firstGroups).map(group),
     ...listed.filter(({ jid }) => !own.includes(jid)).map(({ jid, name, people }) => room(jid, name, occupants(people))),
   ];
   const shown = all.slice(0, results.limit), { typedJID } = results;
-  useListedPresence(shown.map(({ key }) => key).filter((jid) => !rooms.has(jid)));
+  useListedPresence(shown.flatMap(({ jid }) => jid ?? []).filter((jid) => !rooms.has(jid)));
 
   const options = [
     ...shown,

@@ -6,7 +6,7 @@ import { isExternal } from '../names.js';
 import { hasNamesake, mentionWord } from '../namesakes.ts';
 import { permitted } from '../owner.js';
 import { stateOf, states } from '../people.js';
-import { tr } from '../texts.ts';
+import { tr, trn } from '../texts.ts';
 import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
 import { Icon } from './icon.tsx';
@@ -24,7 +24,8 @@ export function useMentionPicker(s: Session, talk: Conversation, field: MessageF
   const [highlight, setHighlight] = useState<{ query?: string, key?: string }>({});
   const query = room && typed ? mentionQuery(field.value.slice(0, at)) : undefined;
   const members = query === undefined ? [] : roomMembers(s, room);
-  const options = query === undefined ? [] : matchMembers([...members, ...permitted(room, 'mentionAll') ? groups : []], query);
+  const userGroups = s.groups.mentionable(talk.jid).map(({ id, name, count }): Member => ({ name, count, target: id, present: true }));
+  const options = query === undefined ? [] : matchMembers([...members, ...userGroups, ...permitted(room, 'mentionAll') ? groups : []], query);
   const wanted = (m: Member) => (highlight.key && highlight.query === query ? keyOf(m) === highlight.key : m.target === query?.toLowerCase()); // "@all" must not select Allan
   const index = Math.max(0, options.findIndex(wanted));
 
@@ -37,24 +38,26 @@ export function useMentionPicker(s: Session, talk: Conversation, field: MessageF
     void s.rooms.loadMembers(room);
   }, [query]);
 
+  useLayoutEffect(() => { if (room && s.rooms.inCluster(talk.jid)) s.groups.lookUp(talk.jid, field.value); }, [field.value]);
+
   return {
     members, options, index,
     selected: options[index],
     move(step: number) { setHighlight({ query, key: keyOf(options[(index + step + options.length) % options.length]) }); },
     pick(member: Member) {
-      field.apply({ from: at - (query?.length ?? 0) - 1, to: at, text: `@${mentionWord(member, members)} ` });
+      field.apply({ from: at - (query?.length ?? 0) - 1, to: at, text: `@${member.count ? member.name : mentionWord(member, members)} ` });
       field.stopSuggesting();
     },
   };
 }
 
 function Option({ s: { people, rooms }, talk, member, namesake }: { s: Session, talk: Conversation, member: Member, namesake: boolean }) {
-  const { name, jid, present } = member;
-  if (groups.includes(member)) {
+  const { name, jid, present, count } = member;
+  if (count || groups.includes(member)) {
     return <>
       <span class="face small"><Icon name="people" /></span>
       <span class="clip">@{name}</span>
-      <span>{name === 'all' ? tr`Notify all members` : tr`Notify members who are online`}</span>
+      <span>{count ? trn(count, '{} member in this room', '{} members in this room') : name === 'all' ? tr`Notify all members` : tr`Notify members who are online`}</span>
     </>;
   }
   const room = rooms.at(talk.jid), known = !room?.list || room.people.has(name); // a large room shows only some occupants' presence

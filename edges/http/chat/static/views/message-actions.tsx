@@ -6,7 +6,7 @@ import { authorName, isPinned, reactionsOf, referenceID } from '../message-facts
 import { linkTo, referenceTo } from '../message-references.ts';
 import { isAlias } from '../names.js';
 import { outgoing } from '../outgoing.ts';
-import { mayModerate, moderate, permitted } from '../owner.js';
+import { mayModerate, moderate, onlyReads, permitted } from '../owner.js';
 import { setPinned } from '../pins.js';
 import { save } from '../saved-messages.ts';
 import { summary } from '../summary.ts';
@@ -118,7 +118,7 @@ function confirmModeration(target: Target) {
 export function actionsOf({ s, talk, m }: Target): MessageAction[] {
   if (m.gone || m.update?.retracts || m.call || m.state === 'failed' || m.state === 'sending' || isAlias(talk.jid)) return [];
   const room = m.sid ? s.rooms.at(talk.jid) : undefined;
-  const shareable = !m.notice && m.state !== 'waiting', writable = !s.rooms.at(talk.jid)?.problem;
+  const shareable = !m.notice && m.state !== 'waiting', writable = !s.rooms.at(talk.jid)?.problem && !onlyReads(s.rooms.at(talk.jid));
   const all: [offered: unknown, MessageAction][] = [
     [writable, { name: 'reply', label: tr`Reply`, icon: 'reply', key: 'r', run: (target) => compose(target, 'startReply') }],
     [writable, { name: 'react', label: tr`React`, icon: 'smile', key: 'e', run: () => { selection.value = { key: m.key, reacting: true }; } }],

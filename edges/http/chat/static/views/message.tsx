@@ -11,6 +11,7 @@ import { originalOf } from '../quotes.ts';
 import { summary } from '../summary.ts';
 import { tr } from '../texts.ts';
 import type { Message } from '../timeline.js';
+import { RequestState } from './acknowledgements.tsx';
 import { Attachment, mediaType, type SharedFile } from './attachment.tsx';
 import { Boundary } from './boundary.tsx';
 import { action } from './dialog.tsx';
@@ -41,6 +42,7 @@ function describe(target: Target, latest: boolean) {
     forwardedFrom: m.gone ? undefined : m.forwarded?.name,
     edited: !!m.edited && !m.gone,
     pinned: isPinned(s, talk, m),
+    request: m.request && !m.gone ? s.acknowledgements.get(talk.jid, m.request) : undefined,
     found: m.key === talk.found,
     reactions: reactionsOf(s, talk, m),
     actions: selected ? actionsOf(target) : [],
@@ -143,7 +145,7 @@ function Body({ target, view }: Props) {
     if (offer) action(() => offer.run(target))(e);
   };
   return (
-    <li class={view.found ? 'msg found-here' : 'msg'} data-key={key} tabIndex={-1} onKeyDown={shortcut}>
+    <li class={`msg${view.found ? ' found-here' : ''}${view.request?.state === 'pending' ? ' awaited' : ''}`} data-key={key} tabIndex={-1} onKeyDown={shortcut}>
       <div class={media === 'image' || media === 'video' ? 'say shot' : onlyEmoji.test(view.text ?? '') ? 'say large' : 'say'}>
         {view.reply && <Quote target={target} view={view} />}
         {view.forwardedFrom !== undefined && <p class="forwarded"><Icon name="forward" />{tr`Forwarded from ${view.forwardedFrom}`}</p>}
@@ -154,6 +156,7 @@ function Body({ target, view }: Props) {
         {clock(time)}{edited && <> {tr`edited`}</>}{pinned && <span class="pinned"> <Icon name="pin" />{tr`Pinned`}</span>}
       </time>
       {reactions.length > 0 && <Reactions target={target} reactions={reactions} />}
+      {view.request && <RequestState s={target.s} request={view.request} />}
       {deliveryState({ target, view })}
     </li>
   );

@@ -5,6 +5,8 @@ import type { Occupant, OccupantList } from '../occupant-list.js';
 import { isOwner, mayInvite, mayManage, maySetTopic } from '../owner.js';
 import { stateOf, states } from '../people.js';
 import { tr } from '../texts.ts';
+import { ns } from '../xml.js';
+import { announcementSettings } from './announcement-settings.tsx';
 import { CardButton, ChatButtons, Files } from './card-parts.tsx';
 import { action } from './dialog.tsx';
 import { Icon } from './icon.tsx';
@@ -117,6 +119,9 @@ export function RoomCard({ talk }: { talk: Conversation }) {
     <section data-key="level"><NotificationLevel jid={jid} /><ChatButtons jid={jid} names={['favorite']} /></section>
     <section data-key="actions">
       {isOwner(room) && <CardButton name="room-settings" icon="sliders" run={() => roomSettings(jid)}>{tr`Room settings`}</CardButton>}
+      {isOwner(room) && room.features?.has(ns.acknowledge) && !groupChat && (
+        <CardButton name="announcement-settings" icon="bell" run={() => announcementSettings(jid)}>{tr`Announcements`}</CardButton>
+      )}
       {mayManage(room) && <CardButton name="members" icon="people" run={() => manageMembers(jid)}>{tr`Manage members`}</CardButton>}
       {isOwner(room) && s.commands.offers('webhook.owner-list') && <CardButton name="webhooks" icon="plus" data-jid={jid} run={() => manageWebhooks(jid)}>{tr`Webhooks`}</CardButton>}
       <CardButton name="leave-room" icon="leave" run={() => leaveRoom(jid)}>{groupChat ? tr`Leave group chat` : tr`Leave room`}</CardButton>

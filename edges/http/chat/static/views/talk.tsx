@@ -2,8 +2,10 @@
 
 import { useLayoutEffect } from 'preact/hooks';
 import { isAlias } from '../names.js';
+import { onlyReads } from '../owner.js';
 import { isPhone } from '../phone-numbers.ts';
 import { tr, trn } from '../texts.ts';
+import { PendingRequests } from './acknowledgements.tsx';
 import { Boundary } from './boundary.tsx';
 import { Composer } from './composer.tsx';
 import { ConnectionBand } from './connection-band.tsx';
@@ -60,6 +62,7 @@ function barrier({ s, talk }: Props) {
       {!s.talks.refused(jid) && button('leave-now', tr`Remove from list`, () => s.rooms.quit(jid))}
     </>;
   }
+  if (onlyReads(room)) return <><span>{tr`This room is for announcements. Only named users can post.`}</span>{unsendable}</>;
   const entry = s.blocking.entry(jid);
   return entry ? <><span>{tr`You blocked ${s.name(entry)}.`}</span>{button('unblock', tr`Unblock`, () => s.blocking.set(entry, false))}</> : null;
 }
@@ -87,6 +90,7 @@ export function Talk() {
     <header hidden={!talk}>{talk && <Boundary subject={talk}><TalkHeader s={s} talk={talk} /></Boundary>}</header>
     <div class="bands">
       <Boundary subject={talk}><ConnectionBand s={s} /></Boundary>
+      <PendingRequests s={s} />
       {talk && <UnfinishedNotice s={s} talk={talk} />}
     </div>
     <div class="hello" hidden={!!talk}>{!talk && s.ready && <Welcome s={s} />}</div>

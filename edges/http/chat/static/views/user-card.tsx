@@ -7,12 +7,13 @@ import { CardButton, ChatButtons, Files } from './card-parts.tsx';
 import { ContactDialog } from './contact-dialogs.tsx';
 import { confirmAction, openDialog } from './dialog.tsx';
 import { Face } from './face.tsx';
+import { searchFor } from './finder.tsx';
 import { Icon } from './icon.tsx';
 import { confirmBlock } from './person.tsx';
 import { useSession } from './session.ts';
 import type { Conversation, Presence } from '../model.d.ts';
 
-interface VCard { title?: string, phones?: { number: string, cell: boolean }[], mails?: string[] }
+interface VCard { title?: string, department?: string, phones?: { number: string, cell: boolean }[], mails?: string[] }
 
 function Availability({ jid, state }: { jid: string, state: Presence }) {
   const { people } = useSession(), awaited = people.awaited.has(jid);
@@ -33,7 +34,7 @@ function Availability({ jid, state }: { jid: string, state: Presence }) {
   );
 }
 
-function ContactDetails({ jid, card: { phones = [], mails = [] } }: { jid: string, card: VCard }) {
+function ContactDetails({ jid, card: { department, phones = [], mails = [] } }: { jid: string, card: VCard }) {
   const s = useSession();
   return (
     <section aria-labelledby="ways">
@@ -50,6 +51,7 @@ function ContactDetails({ jid, card: { phones = [], mails = [] } }: { jid: strin
         {mails.map((mail) => <li><a href={`mailto:${mail}`}><Icon name="mail" /><span class="clip">{mail}</span></a></li>)}
         {!mails.includes(jid) && <li><span><Icon name="tally" /><span class="clip">{jid}</span></span></li>}
       </ul>
+      {department && !isExternal(jid) && <CardButton name="department" icon="people" run={() => searchFor(department)}>{tr`Colleagues in ${department}`}</CardButton>}
     </section>
   );
 }

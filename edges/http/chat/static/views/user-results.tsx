@@ -54,7 +54,7 @@ export function useUserResults(words: string, { withSelf = false } = {}) {
   const notice = failed ? tr`The user directory did not respond.` : directory.truncated && tr`There are too many matches to list. Type more of the name.`;
   const typedJID = /^[^\s@/]+@[^\s@/]+$/.test(words) && words.toLowerCase() !== s.me ? words.toLowerCase() : undefined;
   return {
-    users, limit, typedJID, known: known.length,
+    users, limit, typedJID, known: known.length, groups: directory.groups,
     status: notice && <p class="row faint">{notice}</p>,
     /** The command that follows a list of which not all is shown. */
     showMore(listed: number): Option[] {
