@@ -62,6 +62,29 @@ try {
     await alice.shows(state, "#talk");
     await capture(alice.page, `3-${colleague}`);
   }
+
+  await alice.click("[data-do=leap]");
+  await alice.page.locator("#seek").fill("support agent");
+  await alice.shows("Grace Kim", "#found");
+  await alice.page.locator("#seek").fill("support");
+  await alice.click("#found [data-do=group-card]");
+  await alice.click("[data-do=follow]");
+  await alice.shows("Unfollow", "#sheet");
+  await alice.click("#sheet [data-do=close]");
+  await alice.click("[data-do=show-request]");
+  await alice.shows("This room is for announcements", ".barred");
+  for (const language of ["de", "es", "fr", "ja", "zh-CN", "en"]) {
+    const texts = language === "en" ? {} : JSON.parse(readFileSync(new URL(`../../edges/http/chat/static/locales/${language}.json`, import.meta.url)));
+    await alice.page.evaluate((name) => { localStorage.setItem("muster-chat.language", JSON.stringify(name)); }, language);
+    await alice.page.reload();
+    await alice.shows(texts["I have read this"] ?? "I have read this", "[data-do=acknowledge]");
+    await capture(alice.page, `3-news-${language}`);
+  }
+  await alice.click("[data-do=acknowledge]");
+  await reads("The VPN moves", "You acknowledged this");
+  assert.match(muster("room", "acknowledgements", `news@conference.${domain}`), /\b13 +15\b/);
+  console.log("ok   demo: she finds a department, follows it and acknowledges an announcement");
+
   await alice.open(release);
   await reads("Two things still block", "The import is fixed", "The translation just came back", "Release notes 4.2.txt", "Shall we ship on Thursday?");
   console.log("ok   demo: the history is in order, with a colleague in a meeting and one on the phone");

@@ -74,7 +74,11 @@ var companyRooms = []room{
 	{"release", "Release 4.2", "What is left, and who does it", "bob", teams("development", "product")},
 	{"helpdesk", "Help desk", "Tickets that need a second opinion", "grace", teams("support", "operations")},
 	{"canteen", "Canteen", "Lunch, coffee and cake", "jonas", colleagues},
+	{newsRoom, "Company news", "Announcements for everyone", "hugo", colleagues},
 }
+
+// newsRoom is for announcements.
+const newsRoom = "news"
 
 func teams(names ...string) []person {
 	return slices.DeleteFunc(slices.Clone(colleagues), func(p person) bool { return !slices.Contains(names, p.team) })

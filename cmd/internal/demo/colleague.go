@@ -162,6 +162,10 @@ func (c *colleague) note(ctx context.Context, s *session, m message) error {
 		return nil
 	}
 
+	if err := c.acknowledge(ctx, s, m); err != nil {
+		return err
+	}
+
 	q := c.questionIn(m)
 	if q == nil || c.seen[q.answerID] {
 		return nil

@@ -12,6 +12,7 @@ import (
 	"muster/feature/presence/endpoints"
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
+	"muster/internal/operation"
 	"muster/internal/process/pause"
 	"muster/monitor"
 )
@@ -77,6 +78,7 @@ func (r *Runner) setUp(ctx context.Context) error {
 	}{
 		{"configure the cluster", c.install},
 		{"create the rosters", c.createRosters},
+		{"create the departments", c.createDepartments},
 		{"create the rooms", c.createRooms},
 		{"write the chat history", func(ctx context.Context) error { return c.seed(ctx, history) }},
 		{"finish the installation checklist", c.checkInstalled},
@@ -126,6 +128,9 @@ func (c *Cluster) createRooms(ctx context.Context) error {
 	for _, r := range companyRooms {
 		create := roomsapi.RoomNew{Room: r.jid(c.Domain), Owner: r.host + "@" + c.Domain}
 		create.Name, create.Description = r.name, r.about
+		if r.local == newsRoom {
+			create.Announcements = operation.On
+		}
 		if err := c.Nodes[0].operate(ctx, "room.create", create, nil); err != nil && !fault.Is(err, fault.Conflict) {
 			return err
 		}

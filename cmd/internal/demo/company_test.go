@@ -171,7 +171,7 @@ func transcript(all []message) (lines []string) {
 
 // checkHistory requires each line once, in order and by its author, and so nothing by the visitor.
 func (v visit) checkHistory() {
-	for _, to := range []string{"alice", "canteen", "helpdesk", "release"} {
+	for _, to := range []string{"alice", "canteen", "helpdesk", newsRoom, "release"} {
 		var want []string
 		var last string
 		for _, l := range history {

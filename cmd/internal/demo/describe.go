@@ -49,6 +49,7 @@ func (r *Runner) invite() {
 	r.say("  open the console at %s, accept the demo's certificate, and log in as admin", c.Nodes[0].console())
 	r.say("  log in with any XMPP client: JID as above, server %s, and trust %s", c.Nodes[0].Addresses.Client, c.CA)
 	r.say("  %s", r.command("--data", c.Nodes[0].Data, "status"))
+	r.say("  in the web chat, search for \"engineer\", follow the group Support, and acknowledge the post in Company news")
 	r.sayHowToStop("make run DEMO=1 CLEAN=1")
 
 	r.say("\nWrite to a colleague in the web chat. Your browser will warn about the demo's certificate; accept it:")

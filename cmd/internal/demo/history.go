@@ -7,11 +7,14 @@ type line struct {
 	text    string // "@" and the visitor's name mention her
 	file    string // if set, the line shares a file with this name and the content text
 	replyTo int    // if positive, the line is a reply (XEP-0461) to the one so many lines earlier
+	asks    bool   // for acknowledgement
 }
 
 // history is the working day so far, in order. It names no time of day as the present, since the demo starts at any.
 // A line's position is its message ID.
 var history = []line{
+	{from: "hugo", to: newsRoom, text: "The VPN moves to new servers on Saturday. Please install the update before then.", asks: true},
+
 	{from: "jonas", to: "canteen", text: "Today's menu: lasagne or chickpea curry."},
 	{from: "keiko", to: "canteen", text: "Of course it's curry on the day I work from home."},
 	{from: "liam", to: "canteen", text: "I'll have a second plate in your honor 🍛"},

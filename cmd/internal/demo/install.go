@@ -32,6 +32,7 @@ func (c *Cluster) install(ctx context.Context) error {
 		{"presence.end_times", "true"},
 		{"presence.meeting_alone", "true"},
 		{"push.web", "true"},
+		{"search.groups", visibleGroups},
 	} {
 		if err := first.client().Call(ctx, http.MethodPut, "/settings/"+setting[0], adminapi.SettingChange{Value: setting[1]}, nil); err != nil {
 			return err

@@ -66,6 +66,9 @@ func (c *Cluster) writeLine(ctx context.Context, s *session, author person, l li
 		}
 		out = asFile(out, url, l.file, len(l.text))
 	}
+	if l.asks {
+		out.Extra += markup("<request xmlns='%s'/>", nsAcknowledge)
+	}
 	if l.replyTo > 0 {
 		out = asReply(out, earlier[len(earlier)-l.replyTo])
 	}
