@@ -28,6 +28,9 @@ var userTasks = map[string]func(o operator, user string) bool{
 			o.runRow("roster.import", input{"user": user, "contact": userJID(name)}) &&
 			o.run("scheme.bind", input{"user": userJID(name), "user_id": "id-" + name})
 	},
+	"details": func(o operator, user string) bool {
+		return o.run("user.details", input{"user": user, "title": o.w.unique("Nurse "), "phone": o.w.unique("40")})
+	},
 	"announcement": func(o operator, _ string) bool {
 		var sent struct{ ID int }
 		return o.query("announcement.send", input{"body": o.w.unique("Maintenance "), "expires": "1h"}, &sent) &&

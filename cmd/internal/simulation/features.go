@@ -16,6 +16,8 @@ func featureFamilies() []family {
 			{"share", 1, preparing, takes(aUser, aUser), (*world).share},
 			{"call", 1, 0, takes(aUser, aUser), (*world).call},
 			{"group-chat", 1, 0, takes(aUser, aUser), (*world).groupChat},
+			{"follow", 1, 0, takes(aUser), (*world).follow},
+			{"acknowledge", 1, 0, takes(aUser, aUser), (*world).askAcknowledgement},
 			{"group-room", 1, 0, takes(aUser, aUser), (*world).groupRoom},
 			{"retract-file", 1, 0, takes(aUser), (*world).retractFile},
 			{"report-spam", 1, 0, nil, (*world).reportSpam},
@@ -38,11 +40,15 @@ func featureFamilies() []family {
 type featureState struct {
 	grants    []*grant
 	published bool // an account has had a private PEP node
+
+	followings       []following
+	acknowledgements []acknowledgement
 }
 
 func (w *world) checkFeatures(report reporter) {
 	w.checkGrants(report)
 	w.readPrivateNodes(report)
+	w.checkDepartments(report)
 }
 
 func keyOf[T any](table map[string]T) *argument {

@@ -24,6 +24,7 @@ var unwrittenKinds = map[string]string{
 	"usergroup.source":        "only a failing synchronization writes it, and the model has no LDAP server",
 	"user.directory":          "it needs an LDAP server, and the simulated network has none",
 	"file.forget":             "files.log retains transfers for 30 days, which only a clock that is far ahead exceeds",
+	"acknowledgement.delete":  "an hourly job writes it, and a run is shorter",
 	"file.judge":              "the content scanner's client does not dial through package sockets",
 	"file.copied":             "it needs an SFTP server, and the simulated network has none",
 	"restore.deleted":         "it needs an S3 bucket, and the simulated network has none",
