@@ -209,6 +209,12 @@ const (
 	GroupFollowAccess  Kind = 522
 	Acknowledge        Kind = 523
 	AcknowledgeCleanUp Kind = 524
+
+	DutyPut    Kind = 530
+	DutyDelete Kind = 531
+	DutyShift  Kind = 532
+	DutyAsk    Kind = 533
+	DutyDone   Kind = 534
 )
 
 // KindInfo describes one kind of log entry.
@@ -411,6 +417,11 @@ var kinds = []KindInfo{
 	{GroupFollowAccess, "follow.access", "feature/contacts/following/state", Control, 10, false, false},
 	{Acknowledge, "acknowledgement.put", "feature/messaging/acknowledgements/state", Message, 10, false, true},
 	{AcknowledgeCleanUp, "acknowledgement.delete", "feature/messaging/acknowledgements/state", Message, 10, false, true},
+	{DutyPut, "duty.put", "feature/identity/duties/state", Control, 10, false, false},
+	{DutyDelete, "duty.delete", "feature/identity/duties/state", Control, 10, false, false},
+	{DutyShift, "duty.shift", "feature/identity/duties/state", Control, 10, false, false},
+	{DutyAsk, "duty.ask", "feature/messaging/rooms/state", Control, 10, false, true},
+	{DutyDone, "duty.done", "feature/messaging/rooms/state", Control, 10, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

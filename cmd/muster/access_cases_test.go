@@ -121,6 +121,13 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 	poster := object{"room": lobby, "users": []string{bob}}
 	userGroup, roomGroup := object{"group": "desk", "users": []string{bob}}, object{"room": lobby, "group": "empty"}
 	const bot = "ci-bot@x.test"
+	const duty, relief = "on-call@x.test", "relief@x.test"
+	ofDuty, bobOnDuty := object{"duty": duty}, object{"duty": duty, "users": []string{bob}}
+	withRelief := first("user.create", object{"body": []object{{"jid": relief, "password": testSecret}}})
+	dutyGroup := both(withRelief, first("usergroup.add", object{"group": "on call", "users": []string{relief, bob}}))
+	newDuty := object{"duty": duty, "name": "On call", "group": "on call"}
+	withDuty := both(dutyGroup, first("duty.create", newDuty))
+	heldDuty := both(withDuty, first("duty.take", bobOnDuty))
 	ofBot, hookID := object{"bot": bot}, object{"id": "hook"}
 	newHook := object{"name": "CI", "to": bob, "bot": bot}
 	withBot, botMessages := first("bot.create", ofBot), 0
@@ -368,6 +375,14 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"bot.list":       {{prepare: withBot, shows: bot}},
 		"bot.token":      {{in: ofBot, prepare: withBot}},
 		"bot.revoke":     {{in: ofBot, prepare: both(withBot, first("bot.token", ofBot))}},
+		"duty.list":      {{prepare: withDuty, shows: duty}},
+		"duty.show":      {{in: ofDuty, prepare: heldDuty, shows: bob}},
+		"duty.create":    {{in: newDuty, prepare: both(withDuty, first("duty.delete", ofDuty))}},
+		"duty.set":       {{in: object{"duty": duty, "answer_time": "10m"}, prepare: both(withDuty, first("duty.set", object{"duty": duty, "answer_time": "1m"}))}},
+		"duty.delete":    {{in: ofDuty, prepare: withDuty}},
+		"duty.take":      {{in: bobOnDuty, prepare: both(withDuty, first("duty.release", ofDuty))}},
+		"duty.hand-over": {{in: object{"duty": duty, "from": bob, "to": relief}, prepare: heldDuty}},
+		"duty.release":   {{in: ofDuty, prepare: heldDuty}},
 		"webhook.create": {{in: newHook, prepare: noHooks, shows: "/hooks/"}},
 		"webhook.list":   {{prepare: withHook, shows: bot}},
 		"webhook.revoke": {{in: hookID, prepare: withHook}},

@@ -158,7 +158,7 @@ func auditProblem(entries []audit.Event, a *actor, surface string, o operation.O
 }
 
 // unprotected are the changes below the administrator role that cannot affect access to an account.
-var unprotected = []string{"endpoint.end", "endpoint.renew", "endpoint.set", "file.delete", "presence.override", "sync.now"}
+var unprotected = []string{"duty.take", "duty.hand-over", "duty.release", "endpoint.end", "endpoint.renew", "endpoint.set", "file.delete", "presence.override", "sync.now"}
 
 // checkTargets aims every account operation of the help desk at privileged accounts, in several states and spellings.
 func (r *accessRig) checkTargets(cases map[string][]accessCase) {

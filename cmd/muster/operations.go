@@ -95,6 +95,7 @@ var groupHelp = map[string]string{
 	"sso":         "Manage single sign-on (SAML, OpenID Connect).",
 	"token":       "Manage REST API tokens.",
 	"bot":         "Manage bot accounts and their tokens.",
+	"duty":        "Manage duties and who is on call.",
 	"webhook":     "Manage incoming webhooks.",
 
 	"announcement":  "Send, list and withdraw announcements to all users.",

@@ -26,6 +26,10 @@ func RenameEntry(from, to string) *log.Entry {
 }
 
 func checkRename(tx *fsm.Tx, op, from, to string) error {
+	if err := checkNotDutyJID(tx, to); err != nil {
+		return err
+	}
+
 	refuse := func(code fault.Code, text string) error { return fault.New(code, op, to, text) }
 	j, err := jid.Parse(to)
 	switch {

@@ -57,7 +57,7 @@ func revoked(h fsm.History, c fsm.Change) (r fsm.Revocation) {
 	}
 
 	restored, exists := Get(h.Restored, h.JID(later))
-	if !exists {
+	if !exists || restored.Duty {
 		return r
 	}
 	r.Subject = restored.Name
@@ -100,7 +100,7 @@ func revokedByPurge(h fsm.History, last User, index uint64) (none fsm.Revocation
 		return fsm.Revokes(d.Name, "the account was purged, and is back as a deleted user; erase it with muster user purge")
 	}
 	restored, ok := Get(h.Restored, h.JID(alias))
-	if !ok {
+	if !ok || restored.Duty {
 		return none
 	}
 

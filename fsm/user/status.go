@@ -30,7 +30,7 @@ func (s Status) String() string {
 }
 
 // Active reports whether the user can log in now.
-func (u User) Active() bool { return u.Status() == StatusActive }
+func (u User) Active() bool { return u.Status() == StatusActive && !u.Duty }
 
 // Live reports whether the user can log in, at the latest when a move has ended. Only live accounts are offered to others.
 func (u User) Live() bool { return u.Status().Live() }

@@ -51,7 +51,7 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, TombstoneTable, ClosingTable, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, messageNames, DeletedTable, kept},
+		Tables: []*fsm.Table{Table, countTable, TombstoneTable, ClosingTable, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, messageNames, DeletedTable, kept, dutyJIDs},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:        fsm.Handle(h.create),
 			log.UserAdmit:         fsm.Handle(h.admit),
@@ -89,6 +89,7 @@ type User struct {
 	Epochs      Epochs
 	Directory   Directory
 	Locked      bool // whether logins are blocked because the account is being moved between clusters
+	Duty        bool // whether it is a duty's account (duty.go)
 	Created     time.Time
 	Revision    uint64 // log index of the last change
 
@@ -236,7 +237,7 @@ func userOf(name string, row *userpb.UserRow) User {
 		Name: name, IM: row.Im, Presence: row.Presence, Admin: row.Admin, DisplayName: row.DisplayName, Email: row.Email,
 		SHA256: decodeVerifier(row.Sha256), SHA1: decodeVerifier(row.Sha1), Retained: decodeRetained(row.Sha256, row.Sha1),
 		Created: time.Unix(0, row.Created).UTC(), Revision: row.Revision,
-		Epochs: Epochs{row.LoginEpoch, row.SipEpoch, row.RoleEpoch}, Directory: decodeDirectory(row.Directory), Locked: row.Locked,
+		Epochs: Epochs{row.LoginEpoch, row.SipEpoch, row.RoleEpoch}, Directory: decodeDirectory(row.Directory), Locked: row.Locked, Duty: row.Duty,
 		EmailOrigin: EmailOrigin(row.EmailOrigin), id: ID(row.Id), generation: row.Generation,
 	}
 }
@@ -289,6 +290,10 @@ func (h Hooks) create(tx *fsm.Tx, body *userpb.Create) error {
 }
 
 func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
+	if err := checkNotDutyJID(tx, body.Name); err != nil {
+		return err
+	}
+
 	j, err := jid.Parse(body.Name)
 	switch {
 	case err != nil:
@@ -353,6 +358,9 @@ func load(tx *fsm.Tx, e *log.Entry, name string) (*userpb.UserRow, error) {
 	var row userpb.UserRow
 	if !fsm.Load(tx, Table, []byte(name), &row) {
 		return nil, fault.New(fault.NotFound, e.Kind.String(), name, "no such user")
+	}
+	if row.Duty {
+		return nil, errIsDuty.New(name, name)
 	}
 	return &row, fsm.CheckRevision(e, row.Revision)
 }

@@ -42,6 +42,7 @@ import (
 	"muster/feature/messaging/bots"
 	"muster/feature/messaging/carbons"
 	"muster/feature/messaging/displayed"
+	"muster/feature/messaging/duties"
 	"muster/feature/messaging/inbox"
 	"muster/feature/messaging/membership"
 	"muster/feature/messaging/message"
@@ -164,6 +165,7 @@ func Features(release string) []router.Feature {
 	accounts.UseLDAPWalls(ldap.PrepareImport)
 	singleSignOn := sso.New(staff.Role, ldap)
 	webhooks := bots.New(messages, groups, ldap)
+	onCall := duties.New(groups, messages)
 	rosters.UseImportPeers(relayed)
 	conversations := inbox.New(groups)
 	active := activity.New()
@@ -220,6 +222,7 @@ func Features(release string) []router.Feature {
 		missed.New(notifier.UserMail(), conversations, interruptions, chosen, nodes),
 		membership.New(groups, marks, peers, relayed),
 		webhooks,
+		onCall,
 		announcements.New(),
 		records,
 		waiting,
@@ -260,6 +263,7 @@ func Features(release string) []router.Feature {
 	admin := commands.New(staff.ClientRole, Operations(all)...).Personal(meetings.On, meetings.Personal()...).Personal(deskPhones.CallControlEnabled, deskPhones.Personal()...)
 	admin.Personal(meetingLinks.Configured, meetingLinks.Personal()...).Personal(meetingLinks.IssuesTokens, meetingLinks.TokenCommands()...)
 	admin.Personal(webhooks.OwnersAllowed, webhooks.Personal()...)
+	admin.Personal(onCall.InUse, onCall.Personal()...)
 	return append(all, admin, disco.New(admin, nodes.ServiceTree()).Account(waiting, nodes)) // last: they show what the others can do
 }
 

@@ -41,6 +41,7 @@ var helpPages = map[string]string{
 	"announcements":          "console.md#send-an-announcement",
 	"features/webhook":       "bots.md#create-a-webhook",
 	"features/bot":           "bots.md#send-as-a-bot",
+	"features/duty":          "duties.md",
 	"do/pubsub.service-list": "pubsub.md",
 	"features/file":          "files.md",
 	"do/file.log":            "files.md#access-and-transfer-log",

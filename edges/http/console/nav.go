@@ -42,6 +42,7 @@ var navigation = []navSection{
 	}},
 	{"messaging", "chat", []navEntry{
 		{"feature.room", "rooms", "room.list", []string{"features/room", "do/room."}},
+		{"feature.duty", "features/duty", "duty.list", []string{"do/duty."}},
 		{"trace.title", "messages/trace", "message.trace", nil},
 		{"announce.title", "announcements", opAnnounce, []string{"features/announcement", "do/announcement."}},
 		{"feature.webhook", "features/webhook", "webhook.list", []string{"do/webhook."}},

@@ -15,6 +15,7 @@ import (
 	"sync"
 
 	"muster/feature/contacts/blocking/state"
+	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	peers "muster/feature/identity/peers/state"
 	"muster/feature/peering"
@@ -141,6 +142,7 @@ func compile(r fsm.Reader, imDomain, peerDomain func(string) bool) *walls {
 			}
 		}
 	}
+	w.addDuties(r)
 	return w
 }
 
@@ -353,6 +355,7 @@ func (f *Feature) watchWalls(reg *router.Registry) {
 	}
 	reg.Watch(groups.Groups, groupChanged)
 	reg.Watch(groups.Rosters, groupChanged) // below groups.Since
+	reg.Watch(duties.Duties, f.dutyChanged)
 }
 
 // Alarms implements monitor.Reporter.

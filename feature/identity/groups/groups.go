@@ -46,7 +46,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 }
 
 var alarmIncomplete = monitor.DeclareAlarm("usergroup-incomplete", monitor.Warning,
-	"A user group that a retention rule, legal hold, role or MUC room uses was deleted in its source, or cannot be read completely.",
+	"A user group that a retention rule, legal hold, role, duty or MUC room uses was deleted in its source, or cannot be read completely.",
 	"Find the cause with `muster usergroup list`, and repair the group in LDAP or CUCM, or stop using it.")
 
 const listedProblems = 5

@@ -3,6 +3,7 @@ package groups
 import (
 	"slices"
 
+	duties "muster/feature/identity/duties/state"
 	"muster/feature/identity/groups/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
@@ -14,6 +15,7 @@ const (
 	byRule = "retention rule"
 	byHold = "legal hold"
 	byRoom = "room"
+	byDuty = "duty"
 	byRole = "role"
 	byMUC  = "room creation"
 )
@@ -60,6 +62,9 @@ func (f *Feature) usesOf(r fsm.Reader, groups []state.Group) uses {
 		}
 	}
 	f.rooms(r, func(id, room string) { all.add(id, use{byRoom, room}) })
+	for _, d := range duties.All(r) {
+		all.add(d.Group, use{byDuty, d.JID.String()})
+	}
 	for _, g := range groups {
 		if g.Role != "" {
 			all.add(g.ID, use{byRole, string(g.Role)})

@@ -191,7 +191,7 @@ func (f *Feature) checkRecipient(c *router.Ctx, p *stanza.Packet) error {
 	default:
 		return refusal(fault.Forbidden, "the sender's account blocks the recipient")
 	}
-	if recipient, ok := user.Get(c.State(), p.To.String()); ok && !recipient.Active() {
+	if recipient, ok := user.Get(c.State(), p.To.String()); ok && !recipient.Active() && !recipient.Duty {
 		return refusal(fault.Forbidden, "the recipient's account is disabled or locked")
 	}
 	// Another server's refusal would arrive after the response, and its rooms take messages only from occupants.

@@ -21,6 +21,9 @@ const (
 	nsMessage1 = "urn:xmpp:jingle-message:1"
 )
 
+// NSDuty is the namespace of duties. Its element <duty/> in a proposal names the duty that was called.
+const NSDuty = "urn:muster:duty:0"
+
 // Signal is the meaning of one stanza for a call.
 type Signal struct {
 	Action signaling.Action

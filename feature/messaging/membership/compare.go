@@ -4,6 +4,7 @@ import (
 	"slices"
 	"sync"
 
+	duties "muster/feature/identity/duties/state"
 	"muster/feature/messaging/membership/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/user"
@@ -38,10 +39,10 @@ type room struct {
 
 func (f *Feature) loadRoom(where jid.JID) *room {
 	stored, exists := rooms.Get(f.r.State(), where)
-	adds := bookmarkMembers.Get(f.r.State(), 0) || rooms.IsGroupChat(f.r.State(), where)
+	adds := bookmarkMembers.Get(f.r.State(), 0) || rooms.IsGroupChat(f.r.State(), where) || duties.IsConversation(where)
 	return &room{stored, exists, adds, sync.OnceValue(func() (owners []jid.JID) {
 		for _, p := range rooms.People(f.r.State(), where) {
-			if p.Affiliation == rooms.Owner {
+			if rooms.StandsForWalls(where, p) {
 				owners = append(owners, jid.MustParse(p.JID))
 			}
 		}

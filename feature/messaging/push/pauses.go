@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/feature/messaging/inbox"
+	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
 	rooms "muster/feature/messaging/rooms/state"
@@ -64,7 +65,12 @@ func (f *Feature) silenced(a alert.Alert) bool {
 		return false
 	}
 
-	pause, paused := f.rule.Of(a.User)
+	about := a.Conversation
+	if called, ok := a.Packet.Child(jingle.NSDuty, "duty"); ok && jingle.ProposesCall(a.Packet) {
+		about = a.Packet.Element(called).Attr("jid")
+	}
+
+	pause, paused := f.rule.About(a.User, about)
 	if paused {
 		f.pauses.silenced.Add(1)
 		f.owe(a.User, a.Time.Add(-time.Nanosecond), untilRecheck(pause.Until))

@@ -49,6 +49,7 @@ type access struct {
 	invited     bool              // a federated user with a stored invitation
 	poster      bool              // named in a room for announcements
 	outsider    bool              // a federated user, and the room is not opened to federation
+	secret      bool              // the room is a conversation with a duty
 }
 
 func (a access) may(do right) bool { return a.decide(do) == nil }
@@ -68,7 +69,7 @@ func (a access) decide(do right) *stanza.Error {
 	case toList:
 		return require(!cfg.Hidden && a.may(toDescribe), stanza.ItemNotFound, "there is no such room")
 	case toDescribe:
-		return require(!a.outsider || known, stanza.ItemNotFound, "there is no such room")
+		return require(!a.outsider && !a.secret || known, stanza.ItemNotFound, "there is no such room")
 	case toStay:
 		switch {
 		case a.locked:
@@ -125,7 +126,7 @@ func (a access) admitted() bool {
 func (r *room) access(c *router.Ctx, who jid.JID) access {
 	bare := who.Bare()
 	a := access{config: r.config, affiliation: r.person(c, who).Affiliation, personal: r.personal(c, who),
-		locked: r.locked && bare != r.founder, closed: r.closed}
+		locked: r.locked && bare != r.founder, closed: r.closed, secret: r.isConversation()}
 	a.walled, a.poster = r.walled(c, who, a.personal), r.isPoster(c, who)
 	if s := r.seats[who]; s != nil {
 		a.role = s.who.role
@@ -170,7 +171,7 @@ func (f *Feature) isRemote(who jid.JID) bool {
 // person returns a user's effective affiliation.
 func (r *room) person(c *router.Ctx, who jid.JID) state.Person {
 	p := state.PersonOf(c.State(), r.jid, who)
-	if who.Bare() == r.founder && !r.row || p.Affiliation != state.Owner && isAdmin(c, who) {
+	if who.Bare() == r.founder && !r.row || p.Affiliation != state.Owner && !r.isConversation() && isAdmin(c, who) {
 		p.JID, p.Affiliation = who.Bare().String(), state.Owner
 	}
 	return p

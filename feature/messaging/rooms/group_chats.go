@@ -3,8 +3,10 @@ package rooms
 import (
 	"context"
 	"regexp"
+	"strings"
 	"time"
 
+	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
@@ -59,6 +61,8 @@ func (f *Feature) createsRooms(c *router.Ctx, who jid.JID) bool {
 func (r *room) mayCreate(c *router.Ctx, who jid.JID) *stanza.Error {
 	live, privileged := r.f.r.Live(), r.f.createsRooms(c, who)
 	switch {
+	case strings.HasPrefix(r.jid.Local, duties.RoomPrefix):
+		return stanza.NewError(stanza.NotAllowed, "there is no such conversation; write to the duty's JID to start one")
 	case !r.isGroupChat(c) && privileged:
 		return nil
 	case !r.isGroupChat(c):

@@ -62,7 +62,7 @@ func (f *Feature) followGroups(ctx context.Context) (bool, error) {
 	}
 
 	var changes []state.Change
-	state.Scan(f.r.State(), "", func(room state.Room) bool {
+	state.ScanOrdinary(f.r.State(), "", func(room state.Room) bool {
 		have := room.OwningGroup
 		if have == nil {
 			return true

@@ -23,7 +23,7 @@ import (
 func (f *Feature) items(c *router.Ctx, after string, limit int) []router.Item {
 	var all []router.Item
 	listed := f.lister(c.State(), c.From())
-	state.Scan(c.State(), after, func(r state.Room) bool {
+	state.ScanOrdinary(c.State(), after, func(r state.Room) bool {
 		if r.JID.Domain == c.User().Domain && listed(&r) {
 			all = append(all, router.Item{JID: r.JID, Name: title(&r)})
 		}

@@ -71,7 +71,7 @@ func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.
 	limit = min(limit, maxList)
 	out := &roomsapi.RoomList{Rooms: []roomsapi.RoomLine{}}
 	search := strings.ToLower(strings.TrimSpace(q.Search))
-	state.Scan(f.r.State(), q.After, func(r state.Room) bool {
+	state.ScanOrdinary(f.r.State(), q.After, func(r state.Room) bool {
 		if search != "" && !strings.Contains(strings.ToLower(r.JID.String()+"\n"+r.Config.Name+"\n"+r.Config.Description), search) {
 			return true
 		}

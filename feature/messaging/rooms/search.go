@@ -132,7 +132,7 @@ func (f *Feature) look(ctx context.Context, domain string, who jid.JID, w *wish)
 	}
 	var all []found
 	listed := f.lister(f.r.State(), who)
-	state.Scan(f.r.State(), "", func(r state.Room) bool {
+	state.ScanOrdinary(f.r.State(), "", func(r state.Room) bool {
 		if n := users[r.JID.String()]; r.JID.Domain == domain && n >= w.least && w.fits(&r) && listed(&r) {
 			all = append(all, found{r, n})
 		}

@@ -81,7 +81,7 @@ func (r *room) indexWalls(c *router.Ctx, walls router.Walls) *wallIndex {
 		x.add(o)
 	}
 	for _, p := range state.People(c.State(), r.jid) {
-		if p.Affiliation != state.Owner {
+		if !state.StandsForWalls(r.jid, p) {
 			continue
 		}
 		if owner, err := jid.Parse(p.JID); err == nil {

@@ -139,7 +139,7 @@ type Part struct {
 func (f *Feature) export(ctx context.Context, in *Place) (*Part, error) {
 	stale := in.After == "" && !in.NoWait && !f.catchUp(ctx)
 	u, ok := user.Get(f.r.State(), in.User)
-	if !ok {
+	if !ok || u.Duty {
 		return nil, fault.New(fault.NotFound, "user.export", in.User, "there is no user "+in.User)
 	}
 	part, err := f.part(ctx, &u, in.After, false)

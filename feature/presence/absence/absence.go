@@ -77,11 +77,18 @@ type Calendar interface {
 	OutOfOffice(u jid.JID) Notice
 }
 
+// Duties knows the holders of duties. It calls Feature.Changed when they change.
+type Duties interface {
+	// OfflineDuty returns the notice of a duty that has no holder online; false for any other JID.
+	OfflineDuty(u jid.JID) (Notice, bool)
+}
+
 // Feature follows absences.
 type Feature struct {
 	router   *router.Router
 	choices  choices.Store
 	calendar Calendar
+	duties   Duties
 	watchers []func(jid.JID)
 
 	mu      sync.RWMutex
@@ -109,6 +116,9 @@ func (*Feature) Name() string { return "absence" }
 // UseCalendar connects the feature to calendars. Call it before the router starts.
 func (f *Feature) UseCalendar(c Calendar) { f.calendar = c }
 
+// UseDuties connects the feature to duties. Call it before the router starts.
+func (f *Feature) UseDuties(d Duties) { f.duties = d }
+
 // Watch registers fn to be told, on every node, of users whose notice may have changed. fn must not block. Call Watch
 // before the router starts.
 func (f *Feature) Watch(fn func(user jid.JID)) { f.watchers = append(f.watchers, fn) }
@@ -130,6 +140,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // Of returns what contacts are told while a local user is offline.
 func (f *Feature) Of(u jid.JID) Notice {
+	if notice, isDuty := f.duties.OfflineDuty(u); isDuty {
+		return notice
+	}
 	if declared := f.Declared(u); declared.Text != "" {
 		return declared
 	}
@@ -192,7 +205,12 @@ func (f *Feature) deputy(a choices.Absence) string {
 }
 
 // ChangedSince reports whether an absence or a status message of a user was set, cleared or ended after a time.
+// A duty's notice may always have changed.
 func (f *Feature) ChangedSince(u jid.JID, since time.Time) bool {
+	if _, isDuty := f.duties.OfflineDuty(u); isDuty {
+		return true
+	}
+
 	s, now := f.load(u), time.Now()
 	changed := func(m choices.Message) bool { return m.Published.After(since) || m.Until.After(since) && !m.Lasts(now) }
 	return s != nil && (changed(s.absence.Message) || changed(s.status))

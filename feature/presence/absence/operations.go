@@ -78,7 +78,7 @@ func shown(u jid.JID, n Notice) *Shown {
 
 func (f *Feature) user(address string) (jid.JID, error) {
 	u, err := jid.Parse(address)
-	if err != nil || !f.router.IsUser(u.Bare()) {
+	if err != nil || !f.router.IsUser(u.Bare()) || user.IsDuty(f.router.State(), u.Bare().String()) {
 		return u, fault.New(fault.NotFound, "absence", address, textNoUser.Text(address))
 	}
 	return u.Bare(), nil

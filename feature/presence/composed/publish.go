@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"muster/feature/identity/dialplan"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/sip/pidf"
@@ -190,6 +191,8 @@ func (f *Feature) write(u jid.JID, c change) error {
 	row, ok := store.Row(u, resource)
 	have, _ := f.readInput(row)
 	switch {
+	case user.IsDuty(f.router.State(), u.String()):
+		return fault.New(fault.Forbidden, "presence.publish", u.String(), u.String()+" is a duty, whose presence is that of its holders")
 	case !f.has(u) && !(ok && c.Remove): // what was published before presence was disabled can still be withdrawn
 		return fault.New(fault.Forbidden, "presence.publish", u.String(), u.String()+" has no presence here: presence is disabled for this user, or the user does not exist")
 	case ok && have.Tag == c.Input.Tag && c.Input.Tag != "": // asked twice

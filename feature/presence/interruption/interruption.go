@@ -156,6 +156,10 @@ func notPaused(iq *stanza.Packet) *stanza.Packet {
 func (f *Feature) query(c *router.Ctx, iq *stanza.Packet) {
 	u, now := c.User(), time.Now()
 	of := f.factsFor(u, iq.From)
+	if payload, _ := iq.Payload(); c.Own() {
+		of = f.about(of, u, iq.Element(payload).Attr("conversation"))
+	}
+
 	pause, paused := decide(of, now)
 	if !paused {
 		c.Reply(notPaused(iq))

@@ -10,7 +10,7 @@ import (
 // reasonFailed is stored for a call that the softphone gateway could not complete.
 const reasonFailed = "failed"
 
-// reasonElsewhere is stored for a call to the softphone that another phone has answered.
+// reasonElsewhere is stored for a call that another phone, or another holder of a duty, has answered.
 const reasonElsewhere = "answered-elsewhere"
 
 // readRemote is jingle.Read for a remote sender. The softphone gateway takes a call before it dials, and accepts it to

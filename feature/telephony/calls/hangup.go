@@ -22,7 +22,7 @@ func (f *Feature) hangUp(ctx context.Context, call *state.Call, from, to *state.
 		p = jingle.Terminate(sender, recipient, call.Id, "gone")
 	case to == call.Callee:
 		p = jingle.Cancel(sender, recipient, "retract", call.Id)
-	case call.Reason == reasonTimeout: // the callee has not declined
+	case call.Reason == reasonTimeout, call.Reason == reasonElsewhere: // the callee has not declined
 		return
 	default:
 		p = jingle.Cancel(sender, recipient, "reject", call.Id)

@@ -185,6 +185,8 @@ func (s *supervisor) verdict(call *state.Call) *state.Event {
 		return abort(call, reasonWall, now)
 	case s.blocks(a, b, call.Initiated, call.Anonymous), s.blocks(b, a, call.Initiated, call.Anonymous):
 		return abort(call, reasonBlocked, now)
+	case s.takenByOther(call):
+		return abort(call, reasonElsewhere, now)
 	case !state.Answered(call) && age > ringTimeout:
 		return abort(call, reasonTimeout, now)
 	case age > maxDuration:

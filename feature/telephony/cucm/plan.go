@@ -104,6 +104,11 @@ func decide(r fsm.Reader, domain string, c census) *plan {
 			delete(out.chosen, address)
 			continue
 		}
+		if user.IsDuty(r, address) {
+			out.refused = append(out.refused, refusal{state.Refusal{UserID: p.UserID, Why: "has the JID of a duty, so no account is created; change the user's ID or directory URI"}, p.Source})
+			delete(out.chosen, address)
+			continue
+		}
 		out.enabled[p.Source]++
 		if _, moving := user.PendingRename(r, address); (moving || user.Moving(r, address)) && !user.Exists(r, address) {
 			out.waiting = true

@@ -569,6 +569,7 @@ type UserRow struct {
 	// From cluster version 7.
 	Id            []byte `protobuf:"bytes,22,opt,name=id,proto3" json:"id,omitempty"` // absent until the first rename, deletion or move; see User.ID
 	EmailOrigin   uint32 `protobuf:"varint,23,opt,name=email_origin,json=emailOrigin,proto3" json:"email_origin,omitempty"`
+	Duty          bool   `protobuf:"varint,24,opt,name=duty,proto3" json:"duty,omitempty"` // from cluster version 10
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -720,6 +721,13 @@ func (x *UserRow) GetEmailOrigin() uint32 {
 		return x.EmailOrigin
 	}
 	return 0
+}
+
+func (x *UserRow) GetDuty() bool {
+	if x != nil {
+		return x.Duty
+	}
+	return false
 }
 
 // Revoke repeats a revocation that a restore has undone.
@@ -1517,7 +1525,7 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x122\n" +
 	"\aaccount\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\aaccount\x12\x12\n" +
 	"\x04time\x18\x03 \x01(\x03R\x04time\x12\x18\n" +
-	"\aexpires\x18\x04 \x01(\x03R\aexpires\"\x9e\x04\n" +
+	"\aexpires\x18\x04 \x01(\x03R\aexpires\"\xb2\x04\n" +
 	"\aUserRow\x12\x0e\n" +
 	"\x02im\x18\x01 \x01(\bR\x02im\x12\x1a\n" +
 	"\bpresence\x18\x02 \x01(\bR\bpresence\x12\x14\n" +
@@ -1540,7 +1548,8 @@ const file_fsm_user_userpb_user_proto_rawDesc = "" +
 	"generation\x12\x16\n" +
 	"\x06locked\x18\x15 \x01(\bR\x06locked\x12\x0e\n" +
 	"\x02id\x18\x16 \x01(\fR\x02id\x12!\n" +
-	"\femail_origin\x18\x17 \x01(\rR\vemailOrigin\"L\n" +
+	"\femail_origin\x18\x17 \x01(\rR\vemailOrigin\x12\x12\n" +
+	"\x04duty\x18\x18 \x01(\bR\x04duty\"L\n" +
 	"\x06Revoke\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12.\n" +
 	"\x05later\x18\x02 \x01(\v2\x18.muster.fsm.user.UserRowR\x05later\"{\n" +

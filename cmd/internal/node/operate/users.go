@@ -28,7 +28,7 @@ func (o *Operator) listUsers(ctx context.Context, in *adminapi.ListUsers) (admin
 	names := o.names()
 	page := adminapi.UserPage{Users: []adminapi.User{}}
 	user.Scan(o.p.State, in.Prefix, in.After, func(u user.User) bool {
-		if u.Name == in.After {
+		if u.Name == in.After || u.Duty {
 			return true
 		}
 		if len(page.Users) == in.Limit {

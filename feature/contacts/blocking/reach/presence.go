@@ -25,6 +25,9 @@ func Subscription(r *router.Router, q roster.Request) roster.Request {
 }
 
 func approves(r *router.Router, subject, watcher jid.JID) bool {
+	if user.IsDuty(r.State(), subject.Bare().String()) {
+		return r.IsUser(watcher.Bare())
+	}
 	return r.Live().Bool(AutoApprove) && (r.IsMeshUser(watcher.Bare()) || inPartition(r, watcher)) && r.IsUser(subject.Bare())
 }
 

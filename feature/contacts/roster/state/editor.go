@@ -38,7 +38,7 @@ func (b *book) put(old, next Item) error {
 	switch {
 	case !wasVisible && !next.Hidden:
 		limit := maxContacts(b.tx)
-		if limit > 0 && !b.renaming && int64(b.row.Contacts)+int64(onlyFollowed(b.tx, b.user, next.Contact)) >= limit {
+		if limit > 0 && !b.renaming && int64(b.row.Contacts)+int64(onlyFollowed(b.tx, b.user, next.Contact)) >= limit && !user.IsDuty(b.tx, b.user.String()) {
 			return fault.New(fault.TooLarge, "roster.set", b.user.String(), "the roster is full; remove a contact first")
 		}
 		b.row.Contacts++

@@ -111,6 +111,9 @@ func (g Group) Source() Source {
 	if strings.HasPrefix(g.ID, localPrefix) || g.IsWallGroup() {
 		return Local
 	}
+	if IsHolders(g.ID) {
+		return Duty
+	}
 	return LDAP
 }
 

@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"slices"
 
 	"muster/feature/identity/groups/state/groupspb"
 	roles "muster/feature/identity/roles/state"
@@ -106,7 +107,7 @@ const keptGroups = "groups" // ID → Kept
 
 func retainUser(tx *fsm.Tx, name, alias string) error {
 	retainFollows(tx, name, alias)
-	for _, id := range Of(tx, name) {
+	for _, id := range slices.DeleteFunc(Of(tx, name), IsHolders) { // a restored user is not on duty
 		row, _ := loadGroup(tx, id)
 		m, _ := MemberOf(tx, id, name)
 		m.JID = ""

@@ -19,13 +19,15 @@ func Get(r fsm.Reader, id string) (Group, bool) {
 	return earlierGroup(r, id)
 }
 
-// All returns the groups in order of ID.
+// All returns the groups in order of ID, without those of the holders of duties.
 func All(r fsm.Reader) (all []Group) {
 	if !Unified(r) {
 		return earlierGroups(r)
 	}
 	for k, row := range fsm.Rows[groupspb.GroupRow](r, Groups, nil) {
-		all = append(all, groupOf(string(k), row))
+		if !IsHolders(string(k)) {
+			all = append(all, groupOf(string(k), row))
+		}
 	}
 	return all
 }
@@ -33,7 +35,7 @@ func All(r fsm.Reader) (all []Group) {
 // Named returns the group with an ID, or else all groups with a name in any letter case. A deleted group yields to those that exist.
 func Named(r fsm.Reader, name string) []Group {
 	name = strings.TrimSpace(name)
-	if g, ok := Get(r, name); ok {
+	if g, ok := Get(r, name); ok && !IsHolders(name) {
 		return []Group{g}
 	}
 	all := slices.DeleteFunc(All(r), func(g Group) bool { return !strings.EqualFold(g.Name, name) })

@@ -1,6 +1,9 @@
 package state
 
 import (
+	"slices"
+
+	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/internal/jid"
@@ -23,7 +26,7 @@ func laterGroupRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 	room, id := key[0], key[1]
 	_, restored := h.Restored.Get(MemberGroups, c.Key)
 	_, exists := h.Later.Get(Rooms, []byte(room)) // the destruction of a whole room is undone
-	if !restored || !exists || c.Before != nil && c.After != nil {
+	if !restored || !exists || groups.IsHolders(id) || c.Before != nil && c.After != nil {
 		return none
 	}
 
@@ -44,7 +47,7 @@ func laterGroupRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 func laterMemberRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 	id, later, changesRights := groups.DecodeMember(c)
 	name := h.JID(later)
-	if !changesRights || !groups.Grants(h.Restored, id, name) || len(WithGroup(h.Restored, id)) == 0 {
+	if !changesRights || groups.IsHolders(id) || !groups.Grants(h.Restored, id, name) || !grantsRooms(h.Restored, id) {
 		return none
 	}
 	g, exists := groups.Get(h.Later, id)
@@ -62,4 +65,9 @@ func laterMemberRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 		return fsm.Revokes("", "", entry)
 	}
 	return fsm.Revokes(name, "the user joined the group "+g.Name+" again", entry)
+}
+
+// grantsRooms reports whether a group is a member of a room, or may hold a duty and thus read its conversations.
+func grantsRooms(r fsm.Reader, id string) bool {
+	return len(WithGroup(r, id)) > 0 || slices.ContainsFunc(duties.All(r), func(d duties.Duty) bool { return d.Group == id })
 }

@@ -57,8 +57,8 @@ const persistentCount = "persistent"
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/rooms/state",
-		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup, groupChats.users, groupChats.keys, inviters.users, inviters.keys},
-		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: fsm.Handle(set), log.RoomDestroy: fsm.Handle(destroy)},
+		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup, groupChats.users, groupChats.keys, inviters.users, inviters.keys, conversations},
+		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: fsm.Handle(set), log.RoomDestroy: fsm.Handle(destroy), log.DutyAsk: fsm.Handle(ask), log.DutyDone: fsm.Handle(done)},
 		UserDeleted:    deleteUser,
 		UserRenamed:    renameUser,
 		UserRetained:   retainUser,
@@ -202,6 +202,9 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 	have := fsm.Load(tx, Rooms, []byte(body.Room), &row)
 	if have && body.Create {
 		return refuse(fault.Conflict, "there is such a room already")
+	}
+	if err := checkConversation(tx, body, have); err != nil {
+		return err
 	}
 	if !have {
 		row.Created, row.Config = tx.Time().UnixNano(), &Config{}
@@ -428,11 +431,18 @@ func destroy(tx *fsm.Tx, body *roomspb.Destroy) error {
 	}
 	tx.Delete(Rooms, []byte(body.Room))
 	bots.TargetDeleted(tx, body.Room)
+	if forgetConversation(tx, body.Room) {
+		return nil
+	}
 	return uncountRoom(tx, body.Room, row.Config)
 }
 
 // deleteUser takes a user off the lists of all rooms.
 func deleteUser(tx *fsm.Tx, name string) error {
+	if err := checkDutyDeletion(tx, name); err != nil {
+		return err
+	}
+
 	groupChats.move(tx, name, "")
 	inviters.move(tx, name, "")
 	for _, room := range roomsOf(tx, name) {

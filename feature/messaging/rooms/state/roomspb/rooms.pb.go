@@ -1093,6 +1093,188 @@ func (x *CountRow) GetCount() uint32 {
 	return 0
 }
 
+// Ask creates an asker's conversation with a duty, if it is new.
+type Ask struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Asker         string                 `protobuf:"bytes,2,opt,name=asker,proto3" json:"asker,omitempty"`
+	Open          bool                   `protobuf:"varint,3,opt,name=open,proto3" json:"open,omitempty"` // a question follows
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Ask) Reset() {
+	*x = Ask{}
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[11]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Ask) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Ask) ProtoMessage() {}
+
+func (x *Ask) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[11]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Ask.ProtoReflect.Descriptor instead.
+func (*Ask) Descriptor() ([]byte, []int) {
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{11}
+}
+
+func (x *Ask) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *Ask) GetAsker() string {
+	if x != nil {
+		return x.Asker
+	}
+	return ""
+}
+
+func (x *Ask) GetOpen() bool {
+	if x != nil {
+		return x.Open
+	}
+	return false
+}
+
+// Done closes a conversation with a duty, unless a question has been announced since a revision.
+type Done struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Holder        string                 `protobuf:"bytes,2,opt,name=holder,proto3" json:"holder,omitempty"`
+	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	LastMessage   uint64                 `protobuf:"varint,4,opt,name=last_message,json=lastMessage,proto3" json:"last_message,omitempty"` // number in the message log
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Done) Reset() {
+	*x = Done{}
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[12]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Done) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Done) ProtoMessage() {}
+
+func (x *Done) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[12]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Done.ProtoReflect.Descriptor instead.
+func (*Done) Descriptor() ([]byte, []int) {
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{12}
+}
+
+func (x *Done) GetRoom() string {
+	if x != nil {
+		return x.Room
+	}
+	return ""
+}
+
+func (x *Done) GetHolder() string {
+	if x != nil {
+		return x.Holder
+	}
+	return ""
+}
+
+func (x *Done) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *Done) GetLastMessage() uint64 {
+	if x != nil {
+		return x.LastMessage
+	}
+	return 0
+}
+
+type ConversationRow struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Revision      uint64                 `protobuf:"varint,1,opt,name=revision,proto3" json:"revision,omitempty"`                   // rises with each question
+	DoneUpTo      uint64                 `protobuf:"varint,2,opt,name=done_up_to,json=doneUpTo,proto3" json:"done_up_to,omitempty"` // Done.last_message
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *ConversationRow) Reset() {
+	*x = ConversationRow{}
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[13]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *ConversationRow) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*ConversationRow) ProtoMessage() {}
+
+func (x *ConversationRow) ProtoReflect() protoreflect.Message {
+	mi := &file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes[13]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use ConversationRow.ProtoReflect.Descriptor instead.
+func (*ConversationRow) Descriptor() ([]byte, []int) {
+	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP(), []int{13}
+}
+
+func (x *ConversationRow) GetRevision() uint64 {
+	if x != nil {
+		return x.Revision
+	}
+	return 0
+}
+
+func (x *ConversationRow) GetDoneUpTo() uint64 {
+	if x != nil {
+		return x.DoneUpTo
+	}
+	return 0
+}
+
 var File_feature_messaging_rooms_state_roomspb_rooms_proto protoreflect.FileDescriptor
 
 const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
@@ -1203,7 +1385,20 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\aawaited\x18\r \x03(\tR\aawaited\x12D\n" +
 	"\fowning_group\x18\x0e \x01(\v2!.muster.feature.rooms.OwningGroupR\vowningGroup\" \n" +
 	"\bCountRow\x12\x14\n" +
-	"\x05count\x18\x01 \x01(\rR\x05countB.Z,muster/feature/messaging/rooms/state/roomspbb\x06proto3"
+	"\x05count\x18\x01 \x01(\rR\x05count\"C\n" +
+	"\x03Ask\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x14\n" +
+	"\x05asker\x18\x02 \x01(\tR\x05asker\x12\x12\n" +
+	"\x04open\x18\x03 \x01(\bR\x04open\"q\n" +
+	"\x04Done\x12\x12\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
+	"\x06holder\x18\x02 \x01(\tR\x06holder\x12\x1a\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12!\n" +
+	"\flast_message\x18\x04 \x01(\x04R\vlastMessage\"K\n" +
+	"\x0fConversationRow\x12\x1a\n" +
+	"\brevision\x18\x01 \x01(\x04R\brevision\x12\x1c\n" +
+	"\n" +
+	"done_up_to\x18\x02 \x01(\x04R\bdoneUpToB.Z,muster/feature/messaging/rooms/state/roomspbb\x06proto3"
 
 var (
 	file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescOnce sync.Once
@@ -1217,19 +1412,22 @@ func file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescGZIP() []byte
 	return file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDescData
 }
 
-var file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_feature_messaging_rooms_state_roomspb_rooms_proto_msgTypes = make([]protoimpl.MessageInfo, 14)
 var file_feature_messaging_rooms_state_roomspb_rooms_proto_goTypes = []any{
-	(*Config)(nil),      // 0: muster.feature.rooms.Config
-	(*Hat)(nil),         // 1: muster.feature.rooms.Hat
-	(*Subject)(nil),     // 2: muster.feature.rooms.Subject
-	(*Affiliation)(nil), // 3: muster.feature.rooms.Affiliation
-	(*Set)(nil),         // 4: muster.feature.rooms.Set
-	(*Poster)(nil),      // 5: muster.feature.rooms.Poster
-	(*OwningGroup)(nil), // 6: muster.feature.rooms.OwningGroup
-	(*Kick)(nil),        // 7: muster.feature.rooms.Kick
-	(*Destroy)(nil),     // 8: muster.feature.rooms.Destroy
-	(*RoomRow)(nil),     // 9: muster.feature.rooms.RoomRow
-	(*CountRow)(nil),    // 10: muster.feature.rooms.CountRow
+	(*Config)(nil),          // 0: muster.feature.rooms.Config
+	(*Hat)(nil),             // 1: muster.feature.rooms.Hat
+	(*Subject)(nil),         // 2: muster.feature.rooms.Subject
+	(*Affiliation)(nil),     // 3: muster.feature.rooms.Affiliation
+	(*Set)(nil),             // 4: muster.feature.rooms.Set
+	(*Poster)(nil),          // 5: muster.feature.rooms.Poster
+	(*OwningGroup)(nil),     // 6: muster.feature.rooms.OwningGroup
+	(*Kick)(nil),            // 7: muster.feature.rooms.Kick
+	(*Destroy)(nil),         // 8: muster.feature.rooms.Destroy
+	(*RoomRow)(nil),         // 9: muster.feature.rooms.RoomRow
+	(*CountRow)(nil),        // 10: muster.feature.rooms.CountRow
+	(*Ask)(nil),             // 11: muster.feature.rooms.Ask
+	(*Done)(nil),            // 12: muster.feature.rooms.Done
+	(*ConversationRow)(nil), // 13: muster.feature.rooms.ConversationRow
 }
 var file_feature_messaging_rooms_state_roomspb_rooms_proto_depIdxs = []int32{
 	1,  // 0: muster.feature.rooms.Config.hats:type_name -> muster.feature.rooms.Hat
@@ -1262,7 +1460,7 @@ func file_feature_messaging_rooms_state_roomspb_rooms_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc), len(file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   11,
+			NumMessages:   14,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

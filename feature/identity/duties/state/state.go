@@ -1,0 +1,186 @@
+// Package state stores duties: addresses that stand for whoever is on call (docs/operator/duties.md).
+//
+// Callers: the duties feature proposes. Presence, alerts, ethical walls and MUC rooms read.
+//
+// Invariants: a duty, its account and the user group of its holders exist together; only an active member of the duty's
+// group begins a shift; a duty's ID is never used again, so a new duty has none of an earlier one's conversations.
+package state
+
+import (
+	"cmp"
+	"encoding/binary"
+	"strconv"
+	"time"
+
+	"muster/feature/identity/duties/state/dutiespb"
+	groups "muster/feature/identity/groups/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// Since is the cluster version that introduces duties.
+const Since log.ClusterVersion = 10
+
+// MaxDuties is the number of duties in a cluster. Each web chat loads all of them.
+const MaxDuties = 500
+
+// Tables of this module.
+var (
+	Duties = fsm.NewTable("duties.duties").Since(Since) // bare JID → Row
+	byID   = fsm.NewTable("duties.ids").Since(Since)    // ID → bare JID
+)
+
+var (
+	errNoDuty    = fault.Declare("duty.unknown", fault.NotFound, "there is no duty %s; list the duties with muster duty list")
+	errTooMany   = fault.Declare("duty.too-many", fault.TooLarge, "a cluster is limited to %s duties; delete one first")
+	errBadGroup  = fault.Declare("duty.bad-group", fault.NotAcceptable, "a duty needs an existing user group that is not an ethical wall group; create one with muster usergroup create")
+	errMalformed = fault.Declare("duty.malformed", fault.BadRequest, "a duty needs a name and a positive answer time")
+)
+
+// Module returns the module of duties.
+func Module() fsm.Module {
+	return fsm.Module{
+		Name:     "feature/identity/duties/state",
+		Tables:   []*fsm.Table{Duties, byID},
+		Handlers: map[log.Kind]fsm.Handler{log.DutyPut: fsm.Handle(put), log.DutyDelete: fsm.Handle(remove), log.DutyShift: fsm.Handle(shift)},
+	}
+}
+
+// Duty is a duty without its holders.
+type Duty struct {
+	JID        jid.JID
+	ID         uint64
+	Name       string
+	Group      string        // ID of the user group whose members may hold it
+	AnswerTime time.Duration // after which the group is alerted of an unanswered question
+
+	ends []*dutiespb.End
+}
+
+// HolderGroup returns the ID of the user group of the holders.
+func (d Duty) HolderGroup() string { return groups.HoldersID(strconv.FormatUint(d.ID, 16)) }
+
+func decode(r fsm.Reader, name string, row *dutiespb.Row) Duty {
+	account, _ := user.Summarize(r, name)
+	return Duty{jid.MustParse(name), row.Id, account.DisplayName, row.Group, time.Duration(row.AnswerTime), row.Ends}
+}
+
+// Get returns the duty with a bare JID.
+func Get(r fsm.Reader, name string) (Duty, bool) {
+	var row dutiespb.Row
+	if !fsm.Load(r, Duties, []byte(name), &row) {
+		return Duty{}, false
+	}
+	return decode(r, name, &row), true
+}
+
+// Find is Get with a NotFound fault.
+func Find(r fsm.Reader, name string) (Duty, error) {
+	d, ok := Get(r, name)
+	if !ok {
+		return d, errNoDuty.New(name, name)
+	}
+	return d, nil
+}
+
+func idKey(id uint64) []byte { return binary.BigEndian.AppendUint64(nil, id) }
+
+// All returns the duties in order of JID.
+func All(r fsm.Reader) (all []Duty) {
+	for _, key := range fsm.Keys(r, Duties, nil) {
+		if d, ok := Get(r, string(key)); ok { // outside a handler, it may just have been deleted
+			all = append(all, d)
+		}
+	}
+	return all
+}
+
+// Any reports whether the cluster has a duty.
+func Any(r fsm.Reader) (found bool) {
+	r.Scan(Duties, nil, nil, func(_, _ []byte) bool {
+		found = true
+		return false
+	})
+	return found
+}
+
+// GroupsInChange returns the ID of a duty's group before and after a change of the table Duties; "" without a row.
+func GroupsInChange(c fsm.Change) (before, after string) {
+	var old, next dutiespb.Row
+	fsm.Decode(Duties, c.Before, &old)
+	fsm.Decode(Duties, c.After, &next)
+	return old.Group, next.Group
+}
+
+// CreateEntry creates a duty with its account. d.ID is ignored.
+func CreateEntry(d Duty) *log.Entry { return putEntry(d, true) }
+
+// EditEntry changes a duty's name, group and answer time, except those that are empty in d.
+func EditEntry(d Duty) *log.Entry { return putEntry(d, false) }
+
+func putEntry(d Duty, create bool) *log.Entry {
+	return log.New(log.DutyPut, &dutiespb.Put{Jid: d.JID.String(), Create: create, Name: fsm.Text(d.Name), Group: fsm.Text(d.Group),
+		AnswerTime: int64(d.AnswerTime)})
+}
+
+// DeleteEntry deletes a duty with its account. The module of rooms refuses that while a conversation is open.
+func DeleteEntry(duty jid.JID) *log.Entry {
+	return log.New(log.DutyDelete, &dutiespb.Delete{Jid: duty.String()})
+}
+
+func put(tx *fsm.Tx, body *dutiespb.Put) error {
+	var row dutiespb.Row
+	exists := fsm.Load(tx, Duties, []byte(body.Jid), &row)
+	row.Group = cmp.Or(body.Group, row.Group)
+	row.AnswerTime = cmp.Or(body.AnswerTime, row.AnswerTime)
+	row.Revision = tx.Index()
+
+	g, groupExists := groups.Get(tx, row.Group)
+	switch {
+	case !exists && !body.Create:
+		return errNoDuty.New(body.Jid, body.Jid)
+	case row.AnswerTime <= 0, body.Create && body.Name == "":
+		return errMalformed.New(body.Jid)
+	case !groupExists || g.IsWallGroup() || groups.IsHolders(g.ID):
+		return errBadGroup.New("group")
+	case body.Create:
+		return create(tx, body, &row)
+	}
+
+	tx.Save(Duties, []byte(body.Jid), &row)
+	if body.Name == "" {
+		return nil
+	}
+	return user.NameDuty(tx, body.Jid, body.Name)
+}
+
+func create(tx *fsm.Tx, body *dutiespb.Put, row *dutiespb.Row) error {
+	if len(fsm.Keys(tx, Duties, nil)) >= MaxDuties {
+		return errTooMany.New(body.Jid, strconv.Itoa(MaxDuties))
+	}
+	if err := user.CreateDuty(tx, body.Jid, body.Name); err != nil {
+		return err
+	}
+
+	row.Id = tx.Number()
+	tx.Save(Duties, []byte(body.Jid), row)
+	tx.Put(byID, idKey(row.Id), []byte(body.Jid))
+	return groups.Update{ID: Duty{ID: row.Id}.HolderGroup(), Name: "holders of " + body.Name}.Apply(tx)
+}
+
+func remove(tx *fsm.Tx, body *dutiespb.Delete) error {
+	d, err := Find(tx, body.Jid)
+	if err != nil {
+		return err
+	}
+	if err := user.DeleteDuty(tx, body.Jid); err != nil { // first, so that the hooks find the duty
+		return err
+	}
+
+	tx.Delete(Duties, []byte(body.Jid))
+	tx.Delete(byID, idKey(d.ID))
+	return groups.Update{ID: d.HolderGroup(), Delete: true}.Apply(tx)
+}

@@ -1,0 +1,109 @@
+package duties
+
+import (
+	"strconv"
+
+	"muster/feature/identity/duties/state"
+	"muster/feature/messaging/jingle"
+	"muster/feature/messaging/revision"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/internal/model/signaling"
+	"muster/router"
+	"muster/router/stanza"
+)
+
+// What becomes of the stanzas that are addressed to a duty's JID.
+
+const (
+	textOnlyLocal = "a duty can be reached only from the chat clients of its own cluster's users, not by bots, peer clusters or federated domains"
+	textNoRooms   = "a duty answers in a group chat, which this device cannot join; use a chat client"
+	textOnlyText  = "a duty's JID takes only new, unencrypted messages; use the room of your conversation for anything else"
+	textVacant    = "Nobody is on duty"
+)
+
+// takeMessage handles a local client's message to a duty.
+func (f *Feature) takeMessage(c *router.Ctx, p *stanza.Packet) bool {
+	if !f.r.IsLocal(p.To) {
+		return false
+	}
+	d, ok := state.Get(c.State(), p.To.Bare().String())
+	if !ok {
+		return false
+	}
+
+	refuse := func(text string) { c.Reply(p.ErrorReply(stanza.NewError(stanza.NotAcceptable, text))) }
+	signal, isCall := jingle.Read(p)
+	switch {
+	case isCall:
+		f.ring(c, p, d, signal)
+	case revision.Amends(p) || isEncrypted(p):
+		refuse(textOnlyText)
+	case p.IsError() || !p.Has(stanza.NSClient, "body"): // such as chat states and receipts
+	case c.Session.Transport == "sip" || c.Session.Transport == "soap":
+		refuse(textNoRooms)
+	default:
+		c.SendAfter(p, func(func(*router.Ctx)) { f.rooms.Ask(c, p, d) }) // keeps it out of a batch, and so in order
+	}
+	return true
+}
+
+func isEncrypted(p *stanza.Packet) bool {
+	for _, ch := range p.Children {
+		if ch.Local == "encrypted" || ch.Local == "encryption" {
+			return true
+		}
+	}
+	return false
+}
+
+// ring sends each holder a copy of a call's proposal or retraction (XEP-0353). The rest of the call is between the
+// caller and the holder who answers.
+func (f *Feature) ring(c *router.Ctx, p *stanza.Packet, d state.Duty, signal jingle.Signal) {
+	if signal.Action != signaling.Propose && signal.Action != signaling.End {
+		return
+	}
+
+	b := stanza.NewBuilder("").Leaf("duty", namespace, "jid", d.JID.String())
+	if !p.Has(stanza.NSStanzaID, "origin-id") { // by which a copy is known that is sent again after a resumption
+		b.Leaf("origin-id", stanza.NSStanzaID, "id", strconv.FormatUint(c.Session.ID, 36)+"."+strconv.FormatUint(c.Session.Input(), 36))
+	}
+	marked := p.With(b.Bytes())
+
+	var copies []*stanza.Packet
+	for _, h := range d.Holders(c.State()) {
+		if h.JID != c.User() {
+			one := marked.Clone()
+			one.To = h.JID
+			copies = append(copies, one)
+		}
+	}
+	if len(copies) == 0 && signal.Action == signaling.Propose {
+		c.Reply(p.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, textVacant)))
+	}
+	c.SendAfter(p, func(func(*router.Ctx)) { c.SendCopies(copies) })
+}
+
+// refuseOthers rejects the messages that takeMessage has not seen. They would stay in the duty's offline queue unread.
+func refuseOthers(r fsm.Reader, to jid.JID, p *stanza.Packet) router.Verdict {
+	if p.Kind != stanza.KindMessage || !user.IsDuty(r, to.String()) {
+		return router.Pass
+	}
+	if p.Has(stanza.NSClient, "body") || jingle.ProposesCall(p) {
+		return router.Bounce(stanza.NewError(stanza.NotAllowed, textOnlyLocal))
+	}
+	return router.Drop
+}
+
+func (f *Feature) filterIn(c *router.Ctx, p *stanza.Packet) router.Verdict {
+	if len(c.Sessions()) > 0 { // spares nearly all stanzas the lookup
+		return router.Pass
+	}
+
+	remoteRequest := p.Kind == stanza.KindPresence && p.Type == stanza.TypeSubscribe && !f.r.IsLocal(p.From)
+	if remoteRequest && user.IsDuty(c.State(), c.User().String()) {
+		return router.Bounce(stanza.NewError(stanza.NotAllowed, textOnlyLocal))
+	}
+	return refuseOthers(c.State(), c.User(), p)
+}

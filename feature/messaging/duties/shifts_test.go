@@ -1,0 +1,31 @@
+package duties
+
+import (
+	"testing"
+	"time"
+
+	"muster/internal/fault"
+)
+
+func TestParseEnd(t *testing.T) {
+	now := time.Date(2027, 1, 18, 12, 0, 0, 0, time.FixedZone("CET", 3600))
+	for text, want := range map[string]string{
+		"":                         "0001-01-01T00:00:00Z",
+		" 8h ":                     "2027-01-18T19:00:00Z",
+		"18:00":                    "2027-01-18T17:00:00Z",
+		"12:00":                    "2027-01-19T11:00:00Z",
+		"2027-01-20 07:30":         "2027-01-20T06:30:00Z",
+		"2027-01-20T07:30:00.000Z": "2027-01-20T07:30:00Z",
+		"2027-01-20T07:30+08:00":   "2027-01-19T23:30:00Z",
+	} {
+		if got, err := parseEnd(text, now); err != nil || got.UTC().Format(time.RFC3339) != want {
+			t.Errorf("%q: %v, %v; want %s", text, got, err, want)
+		}
+	}
+
+	for text, want := range map[string]fault.Code{"soon": fault.BadRequest, "25:00": fault.BadRequest, "0s": fault.NotAcceptable, "2027-01-18 11:59": fault.NotAcceptable} {
+		if _, err := parseEnd(text, now); !fault.Is(err, want) {
+			t.Errorf("%q: %v, want %v", text, err, want)
+		}
+	}
+}

@@ -1,0 +1,76 @@
+package user
+
+import (
+	"muster/fsm"
+	"muster/fsm/user/userpb"
+	"muster/internal/fault"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// A duty has an account, so that it has a JID, presence and subscribers. Nobody can log in to that account, and only
+// the functions of this file change it. The module of duties calls them.
+
+// dutyJIDs outlasts the duties, because users go on writing to an address that they know.
+var dutyJIDs = fsm.NewTable("user.duty-jids").Since(10) // bare JID → empty
+
+var (
+	errIsDuty   = fault.Declare("user.is-duty", fault.NotAllowed, "%s is a duty, not a user; manage it with muster duty")
+	errDutyJID  = fault.Declare("user.duty-jid", fault.Conflict, "%s is or was the JID of a duty, and can never be a user's; choose another JID")
+	errUsersJID = fault.Declare("user.not-for-duty", fault.Conflict, "%s already belongs to a user or a duty; choose another JID")
+)
+
+// IsDuty reports whether a bare JID is that of a duty.
+func IsDuty(r fsm.Reader, name string) bool {
+	_, reserved := r.Get(dutyJIDs, []byte(name))
+	return reserved && Exists(r, name)
+}
+
+func checkNotDutyJID(r fsm.Reader, name string) error {
+	if _, reserved := r.Get(dutyJIDs, []byte(name)); reserved {
+		return errDutyJID.New(name, name)
+	}
+	return nil
+}
+
+// CreateDuty creates a duty's account.
+func CreateDuty(tx *fsm.Tx, name, displayName string) error {
+	if j, err := jid.Parse(name); err == nil && (Exists(tx, name) || RemoteTransport(tx, j) != "") {
+		return errUsersJID.New(name, name)
+	}
+
+	// With verifiers, no LDAP entry governs the account. No password has a key of zeros.
+	unusable := func(size int) Verifier {
+		return Verifier{Iterations: minIterations, Salt: make([]byte, minSalt), StoredKey: make([]byte, size), ServerKey: make([]byte, size)}
+	}
+	account := User{Name: name, DisplayName: displayName, IM: true, Presence: true, SHA256: unusable(32), SHA1: unusable(20)}
+	tx.Delete(dutyJIDs, []byte(name))
+	if err := HooksOf(tx.Modules()...).create(tx, createBody(account)); err != nil {
+		return err
+	}
+
+	tx.Put(dutyJIDs, []byte(name), nil)
+	return editDuty(tx, name, func(row *userpb.UserRow) { row.Duty = true })
+}
+
+// NameDuty changes a duty's display name.
+func NameDuty(tx *fsm.Tx, name, displayName string) error {
+	return editDuty(tx, name, func(row *userpb.UserRow) { row.DisplayName = displayName })
+}
+
+// DeleteDuty erases a duty's account.
+func DeleteDuty(tx *fsm.Tx, name string) error {
+	if err := editDuty(tx, name, func(row *userpb.UserRow) { row.Duty = false }); err != nil {
+		return err
+	}
+	return HooksOf(tx.Modules()...).remove(tx, &log.Entry{Kind: log.UserDelete}, &userpb.Delete{Name: name})
+}
+
+func editDuty(tx *fsm.Tx, name string, edit func(*userpb.UserRow)) error {
+	var row userpb.UserRow
+	fsm.Load(tx, Table, []byte(name), &row)
+	edit(&row)
+	row.Revision = tx.Index()
+	tx.Save(Table, []byte(name), &row)
+	return checkTexts("duty.put", &row, name)
+}
