@@ -505,6 +505,28 @@ try {
   await immediate("portrait", { prepare: settings("#portrait"), run: async (tab) => (await tab.page.$("#portrait")).uploadFile(picture), done: photo(true), shown: (tab) => tab.has(".me img") });
   await immediate("no-portrait", { prepare: settings("[data-do=no-portrait]"), done: photo(false), shown: (tab) => tab.lacks(".me img") });
 
+  const duty = `desk-${tag}@${cluster().domain}`, dutyRow = `.duties [data-key="${duty}"]`;
+  const onDuty = (...users) => async () => String(JSON.parse(muster("duty", "show", duty, "--json")).holders.map((h) => h.user)) === String(users.map((u) => u.jid));
+  const inDuties = (name) => ({ ...after("duties"), run: (tab) => tab.click(`${dutyRow} [data-do=${name}]`) });
+  const holdersAre = (text) => (tab) => tab.press("duties").then(() => tab.has(dutyRow, text));
+  const ownConversation = async () => new RegExp(`jid="${duty}"[^>]* room=`).test(await answer(own, xml("duties", "urn:muster:duty:0"), cluster().domain));
+  muster("usergroup", "add", `team-${tag}`, ann.jid, ben.jid);
+  muster("duty", "create", duty, "--name", "Desk", "--group", `team-${tag}`, "--answer-time", "1h");
+  await immediate("duty-write", { ...inDuties("duty-write"), done: ownConversation, shown: (tab) => tab.has(".talks [data-key^='duty~']", "Desk") });
+  await immediate("duty-take", { ...inDuties("duty-take"), done: onDuty(ann), shown: holdersAre("On duty: Ann") });
+  await immediate("duty-done", {
+    before: () => peers[2].post(duty, ["Who is there?"]),
+    async prepare(tab) {
+      await tab.press("duties");
+      await tab.click(`${dutyRow} .waits a`);
+      await tab.has(".say", "Who is there?");
+    },
+    done: async () => JSON.parse(muster("duty", "show", duty, "--json")).open === 0, shown: holdersAre("No open conversations"),
+  });
+  await immediate("duty-hand-over", { ...form("duty-hand-over", ["duties", "duty-next"]), done: onDuty(ben), shown: holdersAre("On duty: Ben") });
+  await immediate("duty-share", { ...inDuties("duty-share"), done: onDuty(ann, ben), shown: holdersAre("On duty: Ann, Ben") });
+  await immediate("duty-release", { ...inDuties("duty-release"), done: onDuty(ben), shown: holdersAre("On duty: Ben") });
+
   let phone;
   const logInPhone = async () => { phone = await device(browser, ann, { complain }); };
   const phoneEnded = () => phone.page.evaluate(() => !!document.querySelector("#refused")?.textContent.includes("from another of your devices"));

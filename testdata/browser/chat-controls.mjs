@@ -8,7 +8,7 @@ const naming = /(?:data-do="|<(?:CardButton|Answer) name="|\bname(?::| =) '|\b(?
 /** They open, read or choose something in the page, and change nothing on the server. */
 const local = `absence add-people all-files allow attach block cancel card chat-menu close close-finder close-picture delete-room detach detect-idle devices
   dial-pad directory discard-draft dismiss dismiss-alert-banner edit-contact edit-group emojis end-login end-other-logins erase format formatting forward
-  forward-to go guide hurry insert-link install installation invite latest leap leave-room logins make-room members mention mentions message-link microphone
+  duties duty-next forward-to go guide hurry insert-link install installation invite latest leap leave-room logins make-room members mention mentions message-link microphone
   moderate more-mentions more-results more-rooms new-conversation occupants on-phone password pick pins presence quiet-hours react react-any reactors reload
   reload-now remove-member retract revoke-webhook room-settings saved search search-again search-here search-on search-stop settings shortcuts show show-pin
   show-saved stay-active test-alert theme to to-mention to-unread toggle-group topic unfriend view webhooks

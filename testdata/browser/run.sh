@@ -14,6 +14,7 @@
 #   testdata/browser/run.sh --install   only installs what the tests need; --install-browser: only Chromium and its driver
 #
 # API_EXAMPLES is the number of random requests for each REST API operation (default 20).
+# PYTHON is the interpreter of a virtual environment for slixmpp (default: one in .cache/).
 # Chromium, Firefox, WebKitGTK and Gajim come from the system's packages; what drives them goes into .cache/ and is kept.
 set -euo pipefail
 
@@ -45,6 +46,11 @@ install_probe() {
 	python3 -m venv "$PROBE" || fail "python3 and its venv are needed (Debian: apt-get install python3-venv)"
 	"$PROBE/bin/pip" install --quiet schemathesis==4.32.5 || fail "schemathesis cannot be installed"
 }
+export PYTHON=${PYTHON:-$ROOT/.cache/slixmpp/bin/python}
+install_slixmpp() {
+	[ -x "$PYTHON" ] || python3 -m venv "$ROOT/.cache/slixmpp"
+	"$PYTHON" -m pip install --quiet --disable-pip-version-check "$(grep '^slixmpp==' "$HERE/../interop/requirements.txt")" || fail "slixmpp cannot be installed"
+}
 IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
 DESKTOP_PACKAGES=(webkit2gtk-driver gajim xvfb xdotool dbus-daemon)
 if [ "${SOFTPHONE:-}" = only ]; then
@@ -55,6 +61,7 @@ fi
 if [ "${1:-}" = --install ]; then
 	packages firefox-esr libnss3-tools profanity tmux slapd ldap-utils postgresql "${IDP_PACKAGES[@]}" "${DESKTOP_PACKAGES[@]}"
 	install_probe
+	install_slixmpp
 	exit
 fi
 [ -x "$BIN/musterd" ] || fail "no $BIN/musterd: run make build first"
@@ -112,6 +119,7 @@ if [ $# != 0 ]; then
 	exit
 fi
 if [ -n "${ONLY:-}" ]; then
+	[[ $ONLY != *chat-duties* ]] || install_slixmpp
 	for name in $ONLY; do node "$HERE/$name.mjs"; done
 	exit
 fi
@@ -129,13 +137,12 @@ if [ -n "${OTHERS:-}" ]; then
 fi
 if [ "${SSO:-}" = keycloak ]; then
 	VERSION=26.7.3
-	export KEYCLOAK_HOME=$ROOT/.cache/keycloak-$VERSION PYTHON=$ROOT/.cache/slixmpp/bin/python
+	export KEYCLOAK_HOME=$ROOT/.cache/keycloak-$VERSION
 	if [ ! -d "$KEYCLOAK_HOME" ]; then
 		mvn --quiet dependency:copy "-Dartifact=org.keycloak:keycloak-quarkus-dist:$VERSION:tar.gz" "-DoutputDirectory=$WORK" || fail "Keycloak cannot be fetched"
 		tar xzf "$WORK"/keycloak-*.tar.gz -C "$ROOT/.cache"
 	fi
-	[ -x "$PYTHON" ] || python3 -m venv "$ROOT/.cache/slixmpp"
-	"$PYTHON" -m pip install --quiet --disable-pip-version-check "$(grep '^slixmpp==' "$HERE/../interop/requirements.txt")" || fail "slixmpp cannot be installed"
+	install_slixmpp
 	node "$HERE/keycloak.mjs"
 	exit
 fi
@@ -184,6 +191,8 @@ node "$HERE/chat-people.mjs"
 node "$HERE/migration.mjs"
 node "$HERE/chat-day.mjs"
 node "$HERE/chat-failover.mjs"
+install_slixmpp
+node "$HERE/chat-duties.mjs"
 node "$HERE/sso.mjs"
 node "$HERE/compliance.mjs"
 node "$HERE/live.mjs"

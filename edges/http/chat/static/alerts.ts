@@ -142,7 +142,7 @@ export class Alerts {
 
   /** Displays a conversation's alert, unless the user's alerts are paused. due says whether it still has its reason. */
   interrupt(alert: Alert & { jid: string }, due: () => boolean = () => true): void {
-    void this.#session.pauses.own().then((pause) => {
+    void this.#session.pauses.own(alert.jid).then((pause) => {
       if (this.#stopped.signal.aborted || !due()) return;
       if (pause) this.#held.add(alert.jid, pause);
       else this.show(alert);

@@ -52,6 +52,8 @@ export class Call {
   #direct = false;
   /** Whether another device of the user has responded too. */
   #contested = false;
+  /** @type {Set<string>} */
+  #declinedBy = new Set();
   /** @type {MediaStreamTrack | undefined} the screen, once the server has allowed it */
   #screen;
   #timer = 0;
@@ -189,10 +191,13 @@ export class Call {
    * @param {string} from
    * @param {CallSignal} signal
    */
-  signalled(from, { action, reason, failure }) {
+  signalled(from, signal) {
+    const { action, reason, failure } = signal;
     if (bare(from) === this.session.me) {
       if (this.outgoing || from === this.session.stream.jid || !['accept', 'proceed', 'reject'].includes(action)) return;
       if (this.state === 'ringing') this.close(); else this.#contested = true;
+    } else if (this.state === 'calling' && bare(from) !== this.jid && this.session.duties?.at(this.jid)) {
+      this.#signalledByHolder(from, signal);
     } else if (this.state === 'calling' && bare(from) === this.jid) {
       if (action === 'ringing') this.alerting = true;
       if (action === 'reject') this.close(this.explain(reason || 'decline'));
@@ -203,6 +208,19 @@ export class Call {
     } else if (from === this.channel.peer && (action === 'finish' || (action === 'retract' && !this.outgoing))) {
       this.close(action === 'finish' && this.state !== 'ringing' ? this.explain(reason, failure) : '');
     }
+  }
+
+  /** @type {Call['signalled']} Only a duty's holders know the ID of a call to it. The call continues with the first who answers. */
+  #signalledByHolder(from, signal) {
+    if (signal.action === 'ringing') this.alerting = true;
+    if (signal.action === 'reject') this.#declinedBy.add(bare(from));
+
+    const allDeclined = signal.action === 'reject' && this.#declinedBy.size >= (this.session.duties?.at(this.jid)?.holders.length ?? 0);
+    if (allDeclined) this.close(this.explain(signal.reason || 'decline'));
+    if (signal.action !== 'proceed' || !resource(from)) return;
+
+    this.jid = bare(from);
+    this.signalled(from, signal);
   }
 
   /**

@@ -4,6 +4,7 @@
 // (the summary) plus the messages that followed it, minus those that have been read since.
 
 import { History } from './history.js';
+import { isRoomNotice } from './notices.js';
 import { Timeline, authorOf, unsent } from './timeline.js';
 
 /** @import { Query } from './history.js' */
@@ -27,7 +28,7 @@ let ticks = 0;
 export const tick = () => ++ticks;
 
 /** @type {(m: Message) => boolean} The server counts the same messages. */
-export const countable = (m) => !m.gone && !m.invites && !m.handled && m.notice !== 'added';
+export const countable = (m) => !m.gone && !m.invites && !m.handled && !isRoomNotice(m);
 
 /**
  * Whether a message stands for a read marker, because its client sends none. A tombstone does not reveal that.
@@ -116,7 +117,7 @@ export class Conversation {
 
   /** The message to preview in the conversation list. */
   get latest() {
-    const loaded = this.timeline.newest.messages.findLast((m) => !m.gone && m.notice !== 'added');
+    const loaded = this.timeline.newest.messages.findLast((m) => !m.gone && !isRoomNotice(m));
     const preview = this.summary?.preview;
     if (loaded && (this.history.current || unsent(loaded) || this.#afterSummary(loaded))) return loaded;
     return (this.history.current && this.find(preview?.sid ?? '')) || preview || loaded;

@@ -1,5 +1,6 @@
 // Texts that replace content which the web chat cannot display.
 
+import { dutyNotice } from './duty-texts.ts';
 import { tr } from './texts.js';
 import { child, ns } from './xml.js';
 
@@ -8,7 +9,7 @@ const otherEncryption = ['urn:xmpp:eme:0', 'urn:xmpp:openpgp:0', 'jabber:x:encry
 
 /**
  * @param {Element} el a message stanza
- * @returns {{notice: 'encrypted' | 'call' | 'added' | 'reminder', text: string} | undefined}
+ * @returns {{notice: 'encrypted' | 'call' | 'added' | 'reminder' | 'escalated' | 'duty', text: string} | undefined}
  */
 export function noticeFor(el) {
   const added = el.getAttribute('type') === 'groupchat' && !el.getAttribute('from')?.includes('/') && child(el, 'added', 'urn:muster:rooms');
@@ -28,5 +29,8 @@ export function noticeFor(el) {
   if (!child(el, 'body') && child(el, 'invite', 'urn:xmpp:call-invites:0')) {
     return { notice: 'call', text: tr`Group call invitation. Use another client to join.` };
   }
-  return undefined;
+  return dutyNotice(el);
 }
+
+/** @type {(m: {notice?: string}) => boolean} Whether a message is the room's own. It has no author and is never unread. */
+export const isRoomNotice = ({ notice }) => notice === 'added' || notice === 'escalated';

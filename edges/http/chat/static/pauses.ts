@@ -51,16 +51,17 @@ export class Pauses {
 
   constructor(session: unknown) { this.#session = session as Session; }
 
-  /** The user's own pause; undefined if alerts are wanted. Without an answer, Do not disturb decides. */
-  own(): Promise<Pause | undefined> {
-    return this.#ask().catch(() => (this.#session.mood === 'dnd' ? { granted: [] } : undefined));
+  /** The user's own pause; undefined if alerts are wanted. Without an answer, Do not disturb decides. A duty's conversation can be exempt. */
+  own(conversation?: string): Promise<Pause | undefined> {
+    return this.#ask(undefined, conversation).catch(() => (this.#session.mood === 'dnd' ? { granted: [] } : undefined));
   }
 
   /** Another user's pause; undefined if there is none, or the server does not tell. */
   of(jid: string): Promise<Pause | undefined> { return this.#ask(jid).catch(() => undefined); }
 
-  async #ask(jid?: string): Promise<Pause | undefined> {
-    const el = child(await this.#session.stream.request('get', xml`<alerts xmlns='${ns.chat}'/>`, jid, answerTime), 'alerts', ns.chat);
+  async #ask(jid?: string, conversation?: string): Promise<Pause | undefined> {
+    const question = xml`<alerts xmlns='${ns.chat}'${conversation && xml` conversation='${conversation}'`}/>`;
+    const el = child(await this.#session.stream.request('get', question, jid, answerTime), 'alerts', ns.chat);
     if (el?.getAttribute('paused') !== 'true') return undefined;
     return {
       until: Date.parse(el.getAttribute('until') ?? '') || undefined,

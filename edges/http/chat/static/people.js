@@ -2,6 +2,7 @@
 
 import { readReport } from './absence.ts';
 import { Awaited } from './awaited.ts';
+import { dutyPresence } from './duty-texts.ts';
 import { endTime } from './format.ts';
 import { bare, local, resource } from './message.js';
 import { NameLookup } from './name-lookup.js';
@@ -140,6 +141,11 @@ export class People {
 
   /** How somebody can be reached: {icon, look, word, line}; undefined if the server does not tell. */
   state(jid) {
+    const state = this.#reportedState(jid);
+    return state && this.session.duties?.at(jid) ? dutyPresence(state) : state;
+  }
+
+  #reportedState(jid) {
     const devices = this.devices.get(jid);
     const temporary = this.subscribed(jid) ? undefined : this.temporary.known.get(jid);
     if (temporary?.available) return { ...describe(temporary, true), told: false };

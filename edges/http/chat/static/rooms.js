@@ -1,5 +1,6 @@
 // Rooms: the bookmarked ones are entered at log-in, others are found, made, or come as an invitation.
 
+import { isDutyRoom } from './duty-rooms.ts';
 import { groupChatTitle, isGroupChatJID } from './group-chat-title.ts';
 import { bare, invitationIn, local, resource } from './message.js';
 import { mentionsUser, ownIdentity, roomNames } from './mentions.js';
@@ -321,6 +322,18 @@ export class Rooms {
     if (error.type === 'wait') { room.unreachable = true; setTimeout(() => this.#knock(room), 3000); return; }
     room.problem = { 'registration-required': tr`This room is invite-only. Ask its owner for an invitation.`, forbidden: tr`You are banned from this room.`, 'not-authorized': tr`This room requires a password.`, 'service-unavailable': tr`The room is full.` }[error.condition] ?? (error.text || tr`Could not join the room. Try again later.`);
     room.reject?.(Object.assign(error, { message: room.problem }));
+    if (error.condition === 'registration-required') this.#dropDutyRoom(room);
+  }
+
+  /** A former holder keeps nothing of a duty's conversation but the messages that were not sent. */
+  #dropDutyRoom(room) {
+    if (!isDutyRoom(room.jid)) return;
+
+    const { talks } = this.session, talk = talks.get(room.jid, true);
+    if (!talk.draft && !talks.refused(room.jid) && !talks.waiting.some(({ to }) => to === room.jid)) { this.leave(room.jid); return; }
+    room.problem = tr`This conversation is done, or you are no longer on duty.`;
+    talk.unload();
+    talk.summary = undefined;
   }
 
   #out(room, codes, x) {
@@ -336,6 +349,7 @@ export class Rooms {
       room.problem = reason ? `${why} ${reason}` : why;
       room.people.clear();
       room.reject?.(new Error(room.problem));
+      this.#dropDutyRoom(room);
     } else if (!room.leaving) setTimeout(() => { if (this.all.has(room.jid) && !room.here && !room.problem) this.#knock(room); }, 2000); // the room's server went away
   }
 
@@ -451,6 +465,7 @@ export class Rooms {
   invited(invitation, live) {
     if (!invitation.room || (this.all.has(invitation.room) && !this.all.get(invitation.room).problem)) return;
     if (!live && this.invitations.has(invitation.room)) return;
+    if (isDutyRoom(invitation.room)) { this.session.duties.invited(invitation.room); return; }
     this.invitations.set(invitation.room, invitation);
     this.session.people.lookup.request(invitation.by);
     if (live) this.session.on.asked(invitation);

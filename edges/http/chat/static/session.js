@@ -12,6 +12,7 @@ import { Calls, callsSupported } from './calls.js';
 import { Conversations } from './conversations.js';
 import { Commands } from './commands.js';
 import { bare } from './message.js';
+import { Duties } from './duties.ts';
 import { Uploads } from './files.js';
 import { Inbox } from './inbox.js';
 import { jingleFeatures } from './jingle-sdp.js';
@@ -56,6 +57,7 @@ export class Session {
     this.announcements = new Announcements(this);
     this.blocking = new Blocking(this);
     this.commands = new Commands(this);
+    this.duties = new Duties(this);
     this.calls = new Calls(this);
     this.status = new Status(this);
     this.push = new WebPush(this);
@@ -133,6 +135,7 @@ export class Session {
     const { stream, talks, people, rooms } = this;
     if (moved) this.log.moved = { at: Date.now(), took: Date.now() - (stream.since ?? Date.now()), fresh };
     this.calls.online();
+    this.duties.refresh(0);
     if (!fresh && this.account.loaded && !this.push.current) this.push.sync(); // a new session first loads the settings
     this.since ??= Date.now();
     this.away = this.next = undefined;
@@ -200,6 +203,7 @@ export class Session {
     const answer = await this.stream.get(xml`<query xmlns='${ns.info}'/>`, this.domain);
     this.services.passwords = children(child(answer, 'query'), 'feature').some((f) => f.getAttribute('var') === ns.register);
     this.calls.takePolicy(answer);
+    this.duties.discovered(children(child(answer, 'query'), 'feature'));
   }
 
   async #services() {
@@ -279,6 +283,7 @@ export class Session {
   #take(el) {
     const from = el.getAttribute('from');
     this.people.noteOccupant(el);
+    if (this.duties.took(el)) return;
     if (el.localName === 'presence') { if (!this.rooms.presence(el)) this.people.presence(el); return; }
     if (el.localName === 'iq') { this.#answer(el); return; }
     if (this.inbox.took(el) || this.archive.took(el) || this.talks.renames.took(el) || this.pauses.took(el)) return;
@@ -352,7 +357,7 @@ export class Session {
 
   name(jid) {
     if (!this.talks.all.get(jid)?.room && !this.rooms.at(jid) && !this.rooms.memberships.has(jid) && !this.rooms.isGroupChat(jid)) return this.people.name(jid);
-    return isExternalRoom(jid) ? markExternal(this.rooms.name(jid), jid) : this.rooms.name(jid);
+    return isExternalRoom(jid) ? markExternal(this.rooms.name(jid), jid) : this.duties.title(jid) ?? this.rooms.name(jid);
   }
 
   #end() {

@@ -25,7 +25,7 @@ import { Ranges } from './ranges.js';
  * @property {any} [file]
  * @property {{id: string, to: string}} [reply]
  * @property {{from?: string, name: string, stamp: string}} [forwarded] the first author and time, as the sender states them
- * @property {'encrypted' | 'call' | 'added'} [notice] text describes content that cannot be displayed
+ * @property {'encrypted' | 'call' | 'added' | 'escalated' | 'duty'} [notice] text describes content that cannot be displayed
  * @property {import('./call-log.js').CallSignal} [call]
  * @property {import('./call-log.js').Outcome} [outcome] of a call
  * @property {string} [calleeName] of a call to a telephone number

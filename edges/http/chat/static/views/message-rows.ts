@@ -2,6 +2,7 @@
 
 import { dayOf } from '../format.ts';
 import { isPending } from '../message-facts.ts';
+import { isRoomNotice } from '../notices.js';
 import type { Message } from '../timeline.js';
 import type { Conversation, Session } from '../model.d.ts';
 
@@ -26,7 +27,7 @@ export function groupMessages(s: Session, talk: Conversation, messages: Message[
       rows.push({ type: 'date', key, time: m.time });
     }
     if (m === talk.fresh) rows.push({ type: 'unread', key: 'since', time: m.time });
-    if (m.notice === 'added') {
+    if (isRoomNotice(m)) {
       rows.push({ type: 'notice', key: m.key, text: m.text });
       return;
     }

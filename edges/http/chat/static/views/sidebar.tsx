@@ -7,6 +7,7 @@ import { ChatList } from './chat-list.tsx';
 import { ContactList } from './contact-list.tsx';
 import { DialPadButton } from './dial-pad.tsx';
 import { action, openDialog } from './dialog.tsx';
+import { DutiesButton } from './duties.tsx';
 import { Face } from './face.tsx';
 import { openSearch } from './finder.tsx';
 import { Guide } from './guide.tsx';
@@ -122,6 +123,7 @@ export function Sidebar() {
     {s.ready && <div class="rooms"><button data-do="directory" aria-haspopup="dialog" onClick={action(openDirectory)}><Icon name="people" />{tr`Room directory`}</button></div>}
     {s.ready && <div class="rooms"><MentionsButton /></div>}
     {s.ready && <SavedButton />}
+    {s.ready && <DutiesButton />}
     {s.ready && needsInstallation() && !s.settings.installationSeen && <InstallationButton />}
     <DialPadButton />
     <AlertBanner />

@@ -10,6 +10,7 @@ import { Boundary } from './boundary.tsx';
 import { Composer } from './composer.tsx';
 import { ConnectionBand } from './connection-band.tsx';
 import { action } from './dialog.tsx';
+import { DutyBand, dutyBarrier } from './duties.tsx';
 import { Face } from './face.tsx';
 import { openSearch } from './finder.tsx';
 import { useTick } from './hooks.ts';
@@ -50,6 +51,8 @@ function barrier({ s, talk }: Props) {
   const button = (name: string, label: string, run: () => unknown) => (
     <button type="button" key={name} class="button small" data-do={name} data-jid={jid} onClick={action(run)}>{label}</button>);
   if (isPhone(jid)) return <span>{tr`A phone number cannot receive messages.`}</span>;
+  const duty = s.duties.at(jid);
+  if (duty && !s.blocking.entry(jid)) return dutyBarrier(s, duty);
   const discard = () => { s.talks.draft(talk, ''); windowOf(s, talk).focus(); s.changed(); };
   const unsendable = !!draft && <><span class="draft" tabIndex={0}><em>{tr`Draft:`}</em> {draft}</span>{button('discard-draft', tr`Discard draft`, discard)}</>;
   if (isAlias(jid)) return <><span>{tr`This user was deleted and cannot receive messages or calls.`}</span>{unsendable}</>;
@@ -92,6 +95,7 @@ export function Talk() {
       <Boundary subject={talk}><ConnectionBand s={s} /></Boundary>
       <PendingRequests s={s} />
       {talk && <UnfinishedNotice s={s} talk={talk} />}
+      {talk && <DutyBand s={s} talk={talk} />}
     </div>
     <div class="hello" hidden={!!talk}>{!talk && s.ready && <Welcome s={s} />}</div>
     {talk ? <Boundary key={`messages ${talk.jid}`}><MessageList s={s} talk={talk} /></Boundary> : <div class="stream" hidden><ol class="words" /></div>}
