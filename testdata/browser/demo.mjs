@@ -106,6 +106,15 @@ try {
   await reads("Lunch, Hugo?", "I'd take the curry");
   console.log("ok   demo: colleagues answer in a room, a chat and a new group chat");
 
+  await alice.click("[data-do=duties]");
+  await alice.shows("On duty: Grace Kim", ".duties");
+  await alice.click(".duties [data-do=duty-write]");
+  await alice.wait(() => location.hash.includes("duty~"));
+  await alice.say(await alice.page.evaluate(() => decodeURIComponent(location.hash.slice(1))), "My printer is broken.");
+  await reads("My printer is broken.", "Grace Kim", "I've opened a ticket");
+  await capture(alice.page, "4-service-desk");
+  console.log("ok   demo: the service desk answers");
+
   if (pictures) {
     await overview.goto(console_());
     await capture(overview, "console", pictures);

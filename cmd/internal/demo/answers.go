@@ -56,6 +56,10 @@ var topics = []topic{
 		"The VPN tickets came down to wrong clocks on the new laptops. The fix is in the knowledge base.",
 		"The help desk has nothing else open that's urgent.",
 	}},
+	{anyOf(`printers?|passwords?|wi-?fi|monitor|keyboard|broken`), []string{
+		"I've opened a ticket for that. Somebody from the service desk will come by within the hour.",
+		"Please restart it once. If that doesn't help, write again, and whoever is on duty will take over.",
+	}},
 	{anyOf(`release|4\.2|ship|build|import|translation|notes|blockers?`), []string{
 		"4.2 is in good shape: the import is fixed, the translation is in, and the build is green.",
 		"The upgrade from 4.1 is tested too, so I see nothing against Thursday.",

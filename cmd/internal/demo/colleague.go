@@ -34,6 +34,8 @@ type colleague struct {
 	since   time.Time // older messages belong to an earlier run, and are not answered
 	online  func()    // called whenever the colleague is in all rooms and waits for messages
 
+	joined map[string]bool // localparts of the rooms that this session has entered
+
 	// These outlast a session.
 	seen       map[string]bool // the visitor's messages, by the ID of their answer
 	sent       map[string]bool // IDs of own messages that are known to be committed
@@ -73,10 +75,10 @@ func (c *colleague) attend(ctx context.Context, node int) error {
 		return err
 	}
 
-	for joined := map[string]bool{}; err == nil; {
-		switch r, found := c.rooms.next(c.person, joined); {
+	for c.joined = map[string]bool{}; err == nil; {
+		switch r, found := c.rooms.next(c.person, c.joined); {
 		case found:
-			joined[r.local] = true
+			c.joined[r.local] = true
 			err = c.catchUp(ctx, s, func() ([]message, error) { return c.enter(ctx, s, r) })
 		case len(c.unanswered) > 0:
 			err = c.answerOldest(ctx, s)
@@ -149,6 +151,7 @@ func (c *colleague) checkStillIn(in xmppclient.Stanza) error {
 func (c *colleague) note(ctx context.Context, s *session, m message) error {
 	if local, found := strings.CutSuffix(m.invitesTo(), room{}.jid(c.cluster.Domain)); found && m.Type != "error" {
 		c.rooms.invite(local, c.person)
+		delete(c.joined, local) // the room may have refused the colleague before
 		return nil
 	}
 	call := m.Children.Find(nsCalls, "propose")
@@ -166,6 +169,7 @@ func (c *colleague) note(ctx context.Context, s *session, m message) error {
 		return err
 	}
 
+	c.skipAnswered(m)
 	q := c.questionIn(m)
 	if q == nil || c.seen[q.answerID] {
 		return nil

@@ -80,6 +80,7 @@ func (r *Runner) setUp(ctx context.Context) error {
 		{"create the rosters", c.createRosters},
 		{"create the departments", c.createDepartments},
 		{"create the rooms", c.createRooms},
+		{"create the service desk", c.createServiceDesk},
 		{"write the chat history", func(ctx context.Context) error { return c.seed(ctx, history) }},
 		{"finish the installation checklist", c.checkInstalled},
 	} {

@@ -14,7 +14,7 @@ type roomList struct {
 
 func newRoomList() *roomList { return &roomList{all: slices.Clone(companyRooms)} }
 
-// invite adds a colleague to a room. The first one in a new room is its host.
+// invite adds a colleague to a room. The first one in a new room is its host. In a duty's room, that is the latest holder.
 func (l *roomList) invite(local string, who person) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -22,8 +22,14 @@ func (l *roomList) invite(local string, who person) {
 	i := slices.IndexFunc(l.all, func(r room) bool { return r.local == local })
 	if i < 0 {
 		l.all = append(l.all, room{local: local, host: who.local(), members: []person{who}})
-	} else if !l.all[i].has(who) {
+		return
+	}
+
+	if !l.all[i].has(who) {
 		l.all[i].members = append(slices.Clone(l.all[i].members), who)
+	}
+	if isDutyRoom(local) {
+		l.all[i].host = who.local()
 	}
 }
 
