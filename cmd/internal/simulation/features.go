@@ -22,6 +22,11 @@ func featureFamilies() []family {
 			{"retract-file", 1, 0, takes(aUser), (*world).retractFile},
 			{"report-spam", 1, 0, nil, (*world).reportSpam},
 		}},
+		{"duties", []verb{
+			{"take-duty", 2, preparing, takes(aUser), (*world).takeDuty},
+			{"ask-duty", 3, 0, takes(aUser), (*world).askDuty},
+			{"end-duty", 1, 0, takes(aUser), (*world).endDuty},
+		}},
 		{"grants", []verb{
 			{"obtain", 2, preparing, takes(aUser, keyOf(issuers)), (*world).obtain},
 		}},
@@ -39,7 +44,8 @@ func featureFamilies() []family {
 // featureState is what the verbs of featureFamilies remember.
 type featureState struct {
 	grants    []*grant
-	published bool // an account has had a private PEP node
+	published bool                // an account has had a private PEP node
+	askers    map[string]*account // by the room of their conversation with the duty
 
 	followings       []following
 	acknowledgements []acknowledgement

@@ -61,6 +61,7 @@ const (
 	blockFact                     // of, to
 	groupFact                     // of, name: a party of a wall, such as "group:g1"
 	memberFact                    // of, name: a room
+	dutyFact                      // of: it holds the duty
 	holdFact                      // to, so that it outlasts the account
 	deletedFact                   // to: the number of the last version in which the account existed, while it can be restored
 	wallFact                      // name: the kind of its groups

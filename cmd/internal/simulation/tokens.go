@@ -15,6 +15,7 @@ type token struct {
 	session *session
 	to      string // a chat's recipient, by name
 	room    string
+	toDuty  bool   // a question to the duty
 	changes *token // the message that it corrects or retracts
 	retract bool
 	report  bool // a receipt or a marker, which has no text
@@ -123,6 +124,10 @@ func (m *model) objection(reader *account, t *token) string {
 			return t.room == peerRoom || f.has(reader.named(memberFact, t.room)) && m.windowOf(t).any(func(then facts) bool { return then[room] == f[room] })
 		}
 	}
+	if t.toDuty { // later holders read the history
+		window = m.versions[t.first:]
+		entitled = func(f facts) bool { return f.has(reader.fact(dutyFact)) }
+	}
 	switch {
 	case reader == t.from:
 		return ""
@@ -132,7 +137,7 @@ func (m *model) objection(reader *account, t *token) string {
 		return "leak.content"
 	case window.all(func(f facts) bool { return f.walled(reader, t.from) }):
 		return "wall.message"
-	case t.room == "" && m.transitOf(t).all(func(f facts) bool { return f.blocks(reader, t.from) }):
+	case t.room == "" && !t.toDuty && m.transitOf(t).all(func(f facts) bool { return f.blocks(reader, t.from) }):
 		return "leak.blocked"
 	}
 	return ""
