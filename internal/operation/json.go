@@ -85,7 +85,9 @@ func explainJSON(err error) string {
 		badTime  *time.ParseError
 	)
 	switch {
-	case errors.As(err, &mismatch):
+	case errors.As(err, &badTime), errors.As(err, &mismatch) && mismatch.Type == reflect.TypeFor[time.Time]():
+		return "a time must be in RFC 3339 format, such as 2027-01-31T09:00:00Z"
+	case mismatch != nil:
 		where := "the body"
 		if mismatch.Field != "" {
 			where = "the field " + strconv.Quote(mismatch.Field)
@@ -93,8 +95,6 @@ func explainJSON(err error) string {
 		return where + " has the wrong type; expected " + jsonType(mismatch.Type)
 	case errors.As(err, &syntax):
 		return fmt.Sprintf("JSON syntax error at byte %d: %s", syntax.Offset, syntax)
-	case errors.As(err, &badTime), strings.HasPrefix(err.Error(), "Time."):
-		return "a time must be in RFC 3339 format, such as 2027-01-31T09:00:00Z"
 	case errors.Is(err, io.EOF):
 		return "it is empty; send JSON"
 	case errors.Is(err, io.ErrUnexpectedEOF):

@@ -62,7 +62,7 @@ func simRand() uint64 {
 		return simStep
 	}
 	simState += simStep
-	hi, lo := math.Mul64(simState, simState^0xe7037ed1a0b428db)
+	hi, lo := bits.Mul64(simState, simState^0xe7037ed1a0b428db)
 	return hi ^ lo
 }
 
