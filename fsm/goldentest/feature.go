@@ -74,8 +74,14 @@ func raise(r *fsmtest.Rig, to log.ClusterVersion) {
 // each entry kind that the package owns.
 func Message(t *testing.T, modules []fsm.Module, script ...Step) {
 	t.Helper()
+	MessageWith(t, nil, modules, script...)
+}
+
+// MessageWith is Message for modules that build on others, whose entry kinds the script need not cover.
+func MessageWith(t *testing.T, others, modules []fsm.Module, script ...Step) {
+	t.Helper()
 	CheckComplete(t, script, ownedBy(modules))
-	Replay(fsmtest.NewMessage(t, append(slices.Clone(modules), cluster.MessageModule())...), script...)
+	Replay(fsmtest.NewMessage(t, slices.Concat(others, modules, []fsm.Module{cluster.MessageModule()})...), script...)
 }
 
 // ownedBy returns a filter for the entry types that a test of the given modules must cover. If the modules handle one

@@ -156,9 +156,9 @@ func TestEveryFeatureHasAGoldenScript(t *testing.T) {
 		if !ofFeature(k) {
 			continue
 		}
-		call := map[log.Name]string{log.Control: "goldentest.Control(", log.Message: "goldentest.Message("}[k.Log]
-		if source, _ := os.ReadFile("../../../" + k.Owner + "/golden_test.go"); !bytes.Contains(source, []byte(call)) {
-			t.Errorf("kind %s: %s/golden_test.go must call %s...)", k.Name, k.Owner, call)
+		call := map[log.Name]string{log.Control: "goldentest.Control", log.Message: "goldentest.Message"}[k.Log]
+		if source, _ := os.ReadFile("../../../" + k.Owner + "/golden_test.go"); !bytes.Contains(source, []byte(call+"(")) && !bytes.Contains(source, []byte(call+"With(")) {
+			t.Errorf("kind %s: %s/golden_test.go must call %s", k.Name, k.Owner, call)
 		}
 	}
 }

@@ -155,6 +155,11 @@ var restoredViews = map[string]restoredView{
 	"SNMPv3 engine":    {"", only(`engine 0x\w+`, viaOperation("alarm.test", `{"channel":"snmp"}`)), "engine 0x"},
 	"SCRAM decoy salt": {"", only(`,s=[^,]*`, (*lab).scramChallenge), ",s="},
 
+	"followed groups":  {"groups.followed groups.followers groups.follow-links", viaIQ("lea", "type='get'", "<groups xmlns='urn:muster:groups:0'/>"), "<followed"},
+	"user details":     {"details.details", viaOperation("user.search", `{"search":"cardiologist"}`), "carol@x.test"},
+	"acknowledgements": {"acknowledgements.requests acknowledgements.readers acknowledgements.counts", viaIQ("lea", "type='get' to='"+labRoom+"'", "<requests xmlns='urn:muster:acknowledge:0'/>"), "acknowledged"},
+	"duties":           {"user.duty-jids duties.duties duties.ids rooms.duty-conversations", viaIQ("lea", "type='get' to='x.test'", "<duties xmlns='urn:muster:duty:0'/>"), "carol@x.test"},
+
 	"compliance record":  {"compliance.records compliance.index compliance.once", only(`"body": ?"while[^"]*"`, viaOperation("compliance.search", `{"participant":"lea@x.test","text":"away"}`)), "while you were away"},
 	"compliance gaps":    {"compliance.gaps", only(`"kind": ?"accepted-loss"[^}]*`, viaOperation("compliance.search", `{"participant":"lea@x.test"}`)), "2020-01-02"},
 	"legal holds":        {"compliance.holds compliance.renames", only(`"(jids": ?\[[^\]]*|secured": ?true)`, viaOperation("compliance.holds", "{}")), "true"},
@@ -289,6 +294,9 @@ func testRestoreGivesBackTheService(t *testing.T) {
 	l.seedBot()
 	l.seedAnnouncement()
 	l.seedGroupChat()
+	l.seedDepartment()
+	l.seedAcknowledgement()
+	l.seedDuty()
 	before := map[string]string{}
 	for name, view := range restoredViews {
 		if before[name] = view.await(l, func(got string) bool { return strings.Contains(got, view.want) }); !strings.Contains(before[name], view.want) {

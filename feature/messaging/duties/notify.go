@@ -57,7 +57,8 @@ func (f *Feature) takeNotification(c *router.Ctx, body []byte, reply func([]byte
 		return
 	}
 
-	key := sha256.Sum256([]byte("duty\x00" + n.Key + "\x00" + n.To))
+	occasion := "duty\x00" + n.Key + "\x00" + n.To
+	key := sha256.Sum256([]byte(occasion))
 	once := &message.Idempotency{Id: rand.Text(), Key: key[:16], Digest: key[16:]}
 	inner := stanza.NewBuilder("").TextElement("body", "", eventTexts[n.Event]).Leaf("bot", stanza.NSBot, "duty", string(n.Event)).Bytes()
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeChat, once.Id, c.User(), jid.MustParse(n.To), inner)

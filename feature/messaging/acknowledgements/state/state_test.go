@@ -10,7 +10,6 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
-	"muster/fsm/goldentest"
 	"muster/internal/fault"
 	"muster/log"
 )
@@ -39,14 +38,6 @@ func newRig(tb testing.TB) *fsmtest.Rig {
 		r.Must(cluster.MessageVersionEntry(v))
 	}
 	return r
-}
-
-func TestGolden(t *testing.T) {
-	goldentest.Replay(newRig(t),
-		goldentest.Setup(post("a", "", 2)),
-		goldentest.Record(state.AcknowledgeEntry(room, "a", "o0", record("o0"))),
-		goldentest.Record(state.DeleteEntry(room, "a")),
-	)
 }
 
 func TestLifeOfRequest(t *testing.T) {
