@@ -128,7 +128,7 @@ try {
     await press(`#sheet [value="${staff[11].jid}"]`, "Space");
     await inspect("group");
     await submit();
-    await press('.tool[data-group="Ward <7>"]');
+    await press('[data-do=edit-group][data-group="Ward <7>"]');
     await fill("#group-name", "Night shift");
     await submit();
     await gone('[data-group="Ward <7>"]');
@@ -149,7 +149,7 @@ try {
 
   await step("a shared roster group cannot be renamed", async () => {
     muster("roster", "group-add", tag, ann.jid, ben.jid);
-    await press(`.tool[data-group="${tag}"]`);
+    await press(`[data-do=edit-group][data-group="${tag}"]`);
     await fill("#group-name", "Mine");
     await page.keyboard.press("Enter");
     await shows("#sheet [role=alert]", "Your administrator manages");
