@@ -2,7 +2,9 @@ package simulation
 
 import (
 	"context"
+	"regexp"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/cmd/internal/node"
@@ -15,6 +17,7 @@ type following struct {
 	account *account
 	group   string
 	version int
+	pruned  bool // a configuration file without the group was applied with --prune
 }
 
 // acknowledgement is the only one of a request. The server has confirmed it.
@@ -52,12 +55,22 @@ func (w *world) follow(args []string) bool {
 	if id == "" || !await(time.Second, func() bool { return d.setAll("", request) }) {
 		return false
 	}
-	w.followings = append(w.followings, following{a, id, len(w.versions) - 1})
+	w.followings = append(w.followings, following{account: a, group: id, version: len(w.versions) - 1})
 
 	return o.reset("search.groups") && await(5*time.Second, func() (hidden bool) {
 		w.inspect(func(n *node.Node) { hidden = groups.AccessTo(n.State(), id) == groups.NoAccess })
 		return hidden
 	})
+}
+
+// pruneFollowings notes the followed groups that applying a configuration file with --prune deletes.
+func (w *world) pruneFollowings(file string) {
+	for i, f := range w.followings {
+		_, name, _ := strings.Cut(f.group, ":")
+		if !regexp.MustCompile(name + `\b`).MatchString(file) {
+			w.followings[i].pruned = true
+		}
+	}
 }
 
 // askAcknowledgement has a user post in a new room for announcements, and another acknowledge it twice.
@@ -110,12 +123,20 @@ func (w *world) checkDepartments(report reporter) {
 
 	for _, f := range w.followings {
 		var followers []string
-		if f.version < w.main.history || !w.inspect(func(n *node.Node) { followers = groups.FollowersOf(n.State(), f.group) }) {
+		var exists bool
+		read := func(n *node.Node) {
+			followers = groups.FollowersOf(n.State(), f.group)
+			_, exists = groups.Get(n.State(), f.group)
+		}
+		if f.version < w.main.history || !w.inspect(read) {
 			continue
 		}
 
 		w.count("followed groups checked")
 		name := w.facts().name(f.account)
+		if f.pruned && !exists {
+			name = "" // nobody may follow it
+		}
 		if name != "" && !f.account.moved && !slices.Contains(followers, userJID(name)) {
 			report("loss.follow", "%v no longer follows the group %s", f.account, f.group)
 		}

@@ -120,7 +120,12 @@ func (w *world) configExport([]string) bool {
 // configApply applies the unchanged file with --prune. It must give the same accounts the same rights, or fail.
 func (w *world) configApply([]string) bool {
 	file := w.configFile
-	return file != nil && w.administer(w.main, "config.apply", input{"body": input{"yaml": file.yaml, "prune": true}}, func(f facts) {
+	if file == nil {
+		return false
+	}
+
+	w.pruneFollowings(file.yaml)
+	return w.administer(w.main, "config.apply", input{"body": input{"yaml": file.yaml, "prune": true}}, func(f facts) {
 		f.drop(inConfigFile)
 		for key, value := range file.facts {
 			if inConfigFile(key) && (key.of == 0 || f.has(fact{kind: nameFact, of: key.of})) {
