@@ -149,7 +149,7 @@ func (s *service) lookAtLines(run *run, all []stack.Flow) {
 				return true
 			}
 			if home, ok := s.Router.HomeOf(u); ok && home.Node == s.ID {
-				if account, ok := user.Get(s.State, u.String()); ok && account.Presence {
+				if account, ok := user.Get(s.State, u.String()); ok && account.Presence && !account.Duty {
 					wanted[u] = s.lines.LineOf(u)
 				}
 			}

@@ -1,6 +1,8 @@
 package user
 
 import (
+	"strings"
+
 	"muster/fsm"
 	"muster/fsm/user/userpb"
 	"muster/internal/fault"
@@ -15,9 +17,12 @@ import (
 var dutyJIDs = fsm.NewTable("user.duty-jids").Since(10) // bare JID → empty
 
 var (
-	errIsDuty   = fault.Declare("user.is-duty", fault.NotAllowed, "%s is a duty, not a user; manage it with muster duty")
-	errDutyJID  = fault.Declare("user.duty-jid", fault.Conflict, "%s is or was the JID of a duty, and can never be a user's; choose another JID")
-	errUsersJID = fault.Declare("user.not-for-duty", fault.Conflict, "%s already belongs to a user or a duty; choose another JID")
+	// ErrIsDuty refuses an operation for users.
+	ErrIsDuty = fault.Declare("user.is-duty", fault.NotAllowed, "%s is a duty, not a user; manage it with muster duty")
+
+	errDutyInDomain = fault.Declare("user.duty-in-domain", fault.Conflict, "the domain has the duty %s; delete it first with muster duty delete")
+	errDutyJID      = fault.Declare("user.duty-jid", fault.Conflict, "%s is or was the JID of a duty, and can never be a user's; choose another JID")
+	errUsersJID     = fault.Declare("user.not-for-duty", fault.Conflict, "%s already belongs to a user or a duty; choose another JID")
 )
 
 // IsDuty reports whether a bare JID is that of a duty.
@@ -26,14 +31,24 @@ func IsDuty(r fsm.Reader, name string) bool {
 	return reserved && Exists(r, name)
 }
 
-func checkNotDutyJID(r fsm.Reader, name string) error {
+// CheckNotDutyJID returns a Conflict fault if a bare JID is or was that of a duty.
+func CheckNotDutyJID(r fsm.Reader, name string) error {
 	if _, reserved := r.Get(dutyJIDs, []byte(name)); reserved {
 		return errDutyJID.New(name, name)
 	}
 	return nil
 }
 
-// CreateDuty creates a duty's account.
+func checkNoDutyIn(r fsm.Reader, domain string) error {
+	for _, key := range fsm.Keys(r, dutyJIDs, nil) {
+		if name := string(key); strings.HasSuffix(name, "@"+domain) && Exists(r, name) {
+			return errDutyInDomain.New(domain, name)
+		}
+	}
+	return nil
+}
+
+// CreateDuty creates a duty's account, which is not counted as a user.
 func CreateDuty(tx *fsm.Tx, name, displayName string) error {
 	if j, err := jid.Parse(name); err == nil && (Exists(tx, name) || RemoteTransport(tx, j) != "") {
 		return errUsersJID.New(name, name)
@@ -50,6 +65,7 @@ func CreateDuty(tx *fsm.Tx, name, displayName string) error {
 	}
 
 	tx.Put(dutyJIDs, []byte(name), nil)
+	addCount(tx, jid.MustParse(name).Domain, -1)
 	return editDuty(tx, name, func(row *userpb.UserRow) { row.Duty = true })
 }
 
@@ -63,6 +79,8 @@ func DeleteDuty(tx *fsm.Tx, name string) error {
 	if err := editDuty(tx, name, func(row *userpb.UserRow) { row.Duty = false }); err != nil {
 		return err
 	}
+
+	addCount(tx, jid.MustParse(name).Domain, 1) // remove subtracts it
 	return HooksOf(tx.Modules()...).remove(tx, &log.Entry{Kind: log.UserDelete}, &userpb.Delete{Name: name})
 }
 

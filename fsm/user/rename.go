@@ -26,7 +26,7 @@ func RenameEntry(from, to string) *log.Entry {
 }
 
 func checkRename(tx *fsm.Tx, op, from, to string) error {
-	if err := checkNotDutyJID(tx, to); err != nil {
+	if err := CheckNotDutyJID(tx, to); err != nil {
 		return err
 	}
 

@@ -145,7 +145,7 @@ func Exists(r fsm.Reader, bare string) bool {
 	return ok
 }
 
-// Count returns the number of users.
+// Count returns the number of users. A duty is none.
 func Count(r fsm.Reader) int { return int(readCount(r, "")) }
 
 // CountIn returns the number of users of a domain.
@@ -154,6 +154,11 @@ func CountIn(r fsm.Reader, domain string) int { return int(readCount(r, domain))
 // Scan calls fn for each user whose JID has the given prefix, in JID order, until fn returns false. If the third
 // argument is not empty, Scan skips the JIDs that sort before it.
 func Scan(r fsm.Reader, prefix, from string, fn func(User) bool) {
+	ScanWithDuties(r, prefix, from, func(u User) bool { return u.Duty || fn(u) })
+}
+
+// ScanWithDuties is Scan that includes the accounts of duties.
+func ScanWithDuties(r fsm.Reader, prefix, from string, fn func(User) bool) {
 	var start []byte
 	if from != "" {
 		start = []byte(from)
@@ -185,6 +190,9 @@ func DecodeChange(c fsm.Change) (name string, before, after *User, ok bool) {
 func DomainInUse(tx *fsm.Tx, domain string) error {
 	if readCount(tx, domain) > 0 {
 		return fault.New(fault.Conflict, "domain.remove", domain, "the domain has users; delete them first")
+	}
+	if err := checkNoDutyIn(tx, domain); err != nil {
+		return err
 	}
 
 	var deleted []string
@@ -290,7 +298,7 @@ func (h Hooks) create(tx *fsm.Tx, body *userpb.Create) error {
 }
 
 func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
-	if err := checkNotDutyJID(tx, body.Name); err != nil {
+	if err := CheckNotDutyJID(tx, body.Name); err != nil {
 		return err
 	}
 
@@ -360,7 +368,7 @@ func load(tx *fsm.Tx, e *log.Entry, name string) (*userpb.UserRow, error) {
 		return nil, fault.New(fault.NotFound, e.Kind.String(), name, "no such user")
 	}
 	if row.Duty {
-		return nil, errIsDuty.New(name, name)
+		return nil, ErrIsDuty.New(name, name)
 	}
 	return &row, fsm.CheckRevision(e, row.Revision)
 }

@@ -104,7 +104,7 @@ func (c *Cluster) InSync(other *Cluster) bool {
 		return false
 	}
 	want := make([]uint64, state.Buckets)
-	user.Scan(source.Node().State(), "", "", func(u user.User) bool {
+	user.ScanWithDuties(source.Node().State(), "", "", func(u user.User) bool {
 		bucket, term := state.Hash(u.Name)
 		want[bucket] += term + state.NameTerm(u.Name, u.DisplayName)
 		return true

@@ -71,7 +71,7 @@ func listUsers(q *request) error {
 	nodes := q.nodeNames()
 	wanted := searchWords(page.Search)
 	user.Scan(q.c.o.State, "", after, func(u user.User) bool {
-		if u.Name == after || u.Duty || !matches(u, wanted) || !q.among(u, page.Which) {
+		if u.Name == after || !matches(u, wanted) || !q.among(u, page.Which) {
 			return true
 		}
 		if len(page.People) == usersPerPage {

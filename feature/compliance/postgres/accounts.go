@@ -173,7 +173,7 @@ func (e *exporter) directory(ctx context.Context, fromEdit uint64) (map[string]o
 // storedOwners returns the accounts, including those that can be restored, and the rooms, by the JIDs of their archives.
 func storedOwners(control fsm.Reader) map[string]owner {
 	all := map[string]owner{}
-	user.Scan(control, "", "", func(u user.User) bool { all[u.Name] = accountOwner(u); return true })
+	user.ScanWithDuties(control, "", "", func(u user.User) bool { all[u.Name] = accountOwner(u); return true })
 	rooms.Scan(control, "", func(r rooms.Room) bool { all[r.JID.String()] = roomOwner(r); return true })
 	user.ScanDeleted(control, func(d user.Deleted) bool {
 		name := d.Alias

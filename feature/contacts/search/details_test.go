@@ -10,7 +10,6 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
-	"muster/internal/model/person"
 )
 
 // describe gives users the details of a hospital.
@@ -84,17 +83,4 @@ func FuzzDetailTerms(f *testing.F) {
 			t.Errorf("%q has an empty word, which would find everybody", text)
 		}
 	})
-}
-
-func TestSources(t *testing.T) {
-	f, duty := New(), jid.MustParse("cardiology@duty.example.com")
-	f.AddSource(func(jid.JID) []person.Card {
-		return []person.Card{{Who: duty, Text: map[person.Field]string{person.Name: "Cardiologist on call"}}}
-	})
-
-	for term, want := range map[string]int{"call cardio": 1, "surgeon": 0} {
-		if got := f.fromSources(jid.MustParse("alice@example.com"), terms{anyFieldName: term}); len(got) != want {
-			t.Errorf("%q finds %v", term, got)
-		}
-	}
 }

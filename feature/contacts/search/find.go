@@ -60,7 +60,7 @@ func truncate[T interface{ isLoose() bool }](all []T, most int) []T {
 	return kept[:min(len(kept), most)]
 }
 
-// find returns the people of the asker's domain who match all terms and are not behind an ethical wall,
+// find returns the duties and the people of the asker's domain who match all terms and are not behind an ethical wall,
 // inOrder: those with an account here or on a peer cluster, and those of the directory.
 func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 	domain, hidden := asker.Domain, func(j jid.JID) bool { return f.r.Separated(asker, j) }
@@ -77,7 +77,7 @@ func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
 	} else {
 		cards <- nil
 	}
-	all := slices.Concat(f.local(domain, t, hidden), f.onPeers(ctx, asker, t), f.fromSources(asker, t))
+	all := slices.Concat(f.local(domain, t, hidden), f.onPeers(ctx, asker, t))
 	slices.SortFunc(all, inOrder)
 	select {
 	case others := <-cards:

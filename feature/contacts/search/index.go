@@ -27,6 +27,7 @@ type entry struct {
 	jid                         jid.JID
 	details                     details.Details
 	foldedEmail                 string
+	duty                        bool // users of all domains find it
 
 	searched         string // the folded name, its other spellings, and the words of the details
 	written, spelled int    // where the first and the second part end
@@ -49,7 +50,7 @@ func (x *index) entryOf(r fsm.Reader, u *user.User) entry {
 	name := namematch.Fold(u.DisplayName + " " + j.Local)
 	spelled := name + namematch.Spellings(u.DisplayName)
 	d, words := detailsOf(r, j, x.withLDAP)
-	return entry{u.Name, u.DisplayName, u.Email, j, d, namematch.Fold(u.Email), spelled + words, len(name), len(spelled)}
+	return entry{u.Name, u.DisplayName, u.Email, j, d, namematch.Fold(u.Email), u.Duty, spelled + words, len(name), len(spelled)}
 }
 
 // condition is a search term for one field.
@@ -188,7 +189,7 @@ func (x *index) refresh(r fsm.Reader) {
 func (x *index) rebuild(r fsm.Reader) {
 	var all []entry
 	x.withLDAP = withDirectory.Get(r, 0)
-	user.Scan(r, "", "", func(u user.User) bool {
+	user.ScanWithDuties(r, "", "", func(u user.User) bool {
 		if u.Live() {
 			all = append(all, x.entryOf(r, &u))
 		}
@@ -223,7 +224,8 @@ func (x *index) find(r fsm.Reader, domain string, conditions []condition, hidden
 	var count [byDetails + 1]int
 	check := func(slot int, inDetails bool) {
 		e := &x.entries[slot]
-		if e.jid.IsZero() || domain != "" && e.jid.Domain != domain {
+		otherDomain := domain != "" && e.jid.Domain != domain && !e.duty
+		if e.jid.IsZero() || otherDomain {
 			return
 		}
 

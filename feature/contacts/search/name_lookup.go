@@ -35,7 +35,8 @@ func (f *Feature) handleNames(c *router.Ctx, iq *stanza.Packet) {
 		b := stanza.NewBuilder("").Open("names", nsNames)
 		for _, item := range items {
 			j, err := jid.Parse(item.Attr("jid"))
-			if err != nil || j.Local == "" || !j.IsBare() || j.Domain != iq.From.Domain || f.r.Separated(iq.From, j) {
+			otherDomain := j.Domain != iq.From.Domain && !user.IsDuty(f.r.State(), j.String())
+			if err != nil || j.Local == "" || !j.IsBare() || otherDomain || f.r.Separated(iq.From, j) {
 				continue
 			}
 			if name, late := f.displayName(ctx, j); late {

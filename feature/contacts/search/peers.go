@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"time"
 
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
@@ -86,8 +87,10 @@ func (f *Feature) answerPeer(_ context.Context, peerID string, req []byte) ([]by
 	case !f.peers.Owns(peerID, asker) || !f.MayFind(asker):
 		return nil, fault.New(fault.Forbidden, peerMethod, q.Asker, "this user may not search this cluster; see search.who")
 	}
+
 	var results []peerResult
-	for _, one := range f.local(asker.Domain, q.Terms, func(j jid.JID) bool { return f.r.Separated(asker, j) }) {
+	unreachable := func(j jid.JID) bool { return f.r.Separated(asker, j) || user.IsDuty(f.r.State(), j.String()) }
+	for _, one := range f.local(asker.Domain, q.Terms, unreachable) {
 		results = append(results, peerResult{one.jid, one.text, one.isLoose(), one.how == byDetails})
 	}
 	return json.Marshal(results)

@@ -50,7 +50,6 @@ type Feature struct {
 	r         *router.Router
 	directory Directory
 	peers     Peers
-	sources   []Source
 
 	aliases names.Index
 	index   index

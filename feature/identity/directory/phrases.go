@@ -38,6 +38,7 @@ var (
 	textUsersPeerAccount    = phrase.New("directory.users-peer-account", "the user has the account %s on peer %s: synchronize users there to rename it")
 	textUsersPeerFailed     = phrase.New("directory.users-peer-failed", "no account is created until peer %s confirms that it has none for the same LDAP entry: %s")
 	textUsersPreview        = phrase.New("directory.users-preview", "LDAP entries: %d. To create: %d, update: %d, rename: %d, suspend: %d, reactivate: %d, skip: %d. Nothing was changed.")
+	textUsersDutyJID        = phrase.New("directory.users-duty-jid", "%s is or was the JID of a duty, and can never be a user's: change the LDAP entry, or exclude it")
 	textUsersRenameBlocked  = phrase.New("directory.users-rename-blocked", "the new JID %s is taken: rename or delete that account")
 	textUsersRenamesPending = phrase.New("directory.users-renames-pending", "some user renames are postponed to the next synchronization (%d)")
 	textUsersRunning        = phrase.New("directory.users-running", "Synchronization is running. LDAP entries: %d, created: %d, updated: %d, renamed: %d. Follow it with muster ldap users.")

@@ -150,11 +150,19 @@ func (pl *userPlan) dropBlockedRenames(r fsm.Reader) {
 	for dropped := true; dropped; {
 		dropped = false
 		for _, from := range slices.Sorted(maps.Keys(pl.targets)) {
-			if to := pl.targets[from]; user.Exists(r, to) && pl.targets[to] == "" || user.RemoteTransport(r, jid.MustParse(to)) != "" {
+			to := pl.targets[from]
+			staysTaken := user.Exists(r, to) && pl.targets[to] == ""
+			switch {
+			case user.CheckNotDutyJID(r, to) != nil:
+				pl.skip(from, textUsersDutyJID.Text(to))
+			case staysTaken || user.RemoteTransport(r, jid.MustParse(to)) != "":
 				pl.skip(from, textUsersRenameBlocked.Text(to))
-				delete(pl.targets, from)
-				dropped = true
+			default:
+				continue
 			}
+
+			delete(pl.targets, from)
+			dropped = true
 		}
 	}
 }
@@ -167,6 +175,8 @@ func (pl *userPlan) create(r fsm.Reader, e *person.Entry, domain string) {
 	name, ok := pl.chooseJID(e, domain)
 	switch holder, taken := pl.accounts[name]; {
 	case !ok:
+	case user.CheckNotDutyJID(r, name) != nil:
+		pl.skip(name, textUsersDutyJID.Text(name))
 	case taken && !holder.FollowsDirectory():
 		pl.skip(name, textUsersLocalPassword.Text())
 	case e.UnreadID != "" && (pl.lostIDs || taken && pl.targets[name] == ""):

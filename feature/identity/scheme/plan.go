@@ -100,7 +100,7 @@ func (f *Feature) newJIDs(ctx context.Context, scheme, domain string, local bool
 			}
 		} else if u.FollowsDirectory() && f.directory != nil && f.directory.Serves(who.Domain) {
 			lines, inLDAP = append(lines, Line{User: u.Name, Source: sourceLDAP}), append(inLDAP, who)
-		} else if local && !u.Duty && bots.BotID(r, u.Name) == 0 {
+		} else if local && bots.BotID(r, u.Name) == 0 {
 			add(u.Name, sourceLocal, jid.Unescape(who.Local), u.LoginEmail())
 		}
 		return true

@@ -23,6 +23,10 @@ import (
 
 // account creates the account unless it exists. It is counted in a piece that creates it or has nothing else.
 func (im *imported) account(ctx context.Context, in *Piece) error {
+	if err := user.CheckNotDutyJID(im.State, im.User.String()); err != nil {
+		return err
+	}
+
 	password, keys := in.Password, im.credentials()
 	secret, given := userdata.Item{Kind: migrate.Passwords, What: "credentials"}, password != "" || len(keys) > 0
 	u, exists := user.Get(im.State, im.User.String())

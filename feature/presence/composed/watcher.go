@@ -77,7 +77,7 @@ func (f *Feature) lookIfWatched(u jid.JID) {
 // lookAtWatched follows a change that may affect any pair of users.
 func (f *Feature) lookAtWatched() {
 	go f.router.Guard("composed", func() {
-		user.Scan(f.router.State(), "", "", func(one user.User) bool {
+		user.ScanWithDuties(f.router.State(), "", "", func(one user.User) bool {
 			if u, err := jid.Parse(one.Name); err == nil {
 				f.lookIfWatched(u)
 			}

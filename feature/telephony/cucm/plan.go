@@ -104,8 +104,8 @@ func decide(r fsm.Reader, domain string, c census) *plan {
 			delete(out.chosen, address)
 			continue
 		}
-		if user.IsDuty(r, address) {
-			out.refused = append(out.refused, refusal{state.Refusal{UserID: p.UserID, Why: "has the JID of a duty, so no account is created; change the user's ID or directory URI"}, p.Source})
+		if user.CheckNotDutyJID(r, address) != nil {
+			out.refused = append(out.refused, refusal{state.Refusal{UserID: p.UserID, Why: "has the JID of a present or deleted duty, so no account is created; change the user's ID or directory URI"}, p.Source})
 			delete(out.chosen, address)
 			continue
 		}

@@ -28,7 +28,7 @@ func (o *Operator) listUsers(ctx context.Context, in *adminapi.ListUsers) (admin
 	names := o.names()
 	page := adminapi.UserPage{Users: []adminapi.User{}}
 	user.Scan(o.p.State, in.Prefix, in.After, func(u user.User) bool {
-		if u.Name == in.After || u.Duty {
+		if u.Name == in.After {
 			return true
 		}
 		if len(page.Users) == in.Limit {
@@ -83,6 +83,9 @@ func (o *Operator) find(ctx context.Context, s string) (user.User, error) {
 		if u, ok = user.Get(o.p.State, j.String()); !ok {
 			return user.User{}, fault.New(fault.NotFound, "admin.user", j.String(), "no user "+j.String())
 		}
+	}
+	if u.Duty {
+		return user.User{}, user.ErrIsDuty.New(u.Name, u.Name)
 	}
 	return u, nil
 }
