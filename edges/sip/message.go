@@ -10,9 +10,12 @@ import (
 	"muster/edges/sip/im"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
+
+const warningDuty = `399 muster "a duty answers in a group chat, which this device cannot join; use a chat client"`
 
 // writers returns who writes to whom, by the headers of a request that is within no session; res refuses it.
 func (s *service) writers(q *stack.Request) (from, to jid.JID, res *sip.Response) {
@@ -64,6 +67,9 @@ func (s *service) message(q *stack.Request) (*sip.Response, func()) {
 	}
 	p := im.Stanza(r, to, what)
 	p.From = c.session.JID()
+	if user.IsDuty(s.State, to.Bare().String()) && !s.Router.Separated(p.From, to) {
+		return wire.With(wire.Respond(r, sip.StatusForbidden, "Forbidden"), "Warning", warningDuty), nil
+	}
 	// A blocked message would be handled, and its error come later. A wall rejects it at once, and has it recorded.
 	if !s.Router.Separated(p.From, to) && !s.Router.FilterPersisted(to, p).Passes() {
 		out := im.Outcomes[stanza.ServiceUnavailable]

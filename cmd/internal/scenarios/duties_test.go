@@ -24,7 +24,7 @@ const (
 	commandRefused = `type="error"`
 )
 
-// The rig has no audit log; testdata/browser/chat-duties.mjs checks that takeovers are audited.
+// The rig has no audit log; cmd/internal/node/duties_test.go checks it.
 
 // dutyRig has the duty "Desk" of bob and carol, which bob holds. Alice and erin ask. room is alice's conversation.
 type dutyRig struct{ *mucRig }

@@ -169,6 +169,10 @@ func (f *Feature) createWebhook(ctx context.Context, in *NewWebhook) (*Webhook, 
 	}
 
 	to, _ := jid.Parse(in.To) // grantWebhook refuses an invalid one
+	if user.IsDuty(f.r.State(), to.String()) {
+		return nil, fault.New(fault.NotAcceptable, "webhook.create", "to", textToDuty)
+	}
+
 	bot, _ := jid.Parse(in.Bot)
 	if room, ok := roomstate.Get(f.r.State(), to); ok {
 		if why := rooms.WhyNoPosts(f.r.State(), room, bot); why != "" {

@@ -182,6 +182,8 @@ func (f *Feature) handleSend(c *router.Ctx, body []byte, reply func([]byte, erro
 	})
 }
 
+const textToDuty = "a bot cannot write to a duty; send the message to a room or a user"
+
 func (f *Feature) checkRecipient(c *router.Ctx, p *stanza.Packet) error {
 	switch reach.Of(c).Check(f.r, 0, p.To, blocking.Other) {
 	case reach.None:
@@ -191,7 +193,11 @@ func (f *Feature) checkRecipient(c *router.Ctx, p *stanza.Packet) error {
 	default:
 		return refusal(fault.Forbidden, "the sender's account blocks the recipient")
 	}
-	if recipient, ok := user.Get(c.State(), p.To.String()); ok && !recipient.Active() && !recipient.Duty {
+	recipient, isLocal := user.Get(c.State(), p.To.String())
+	if recipient.Duty {
+		return refusal(fault.Forbidden, textToDuty)
+	}
+	if isLocal && !recipient.Active() {
 		return refusal(fault.Forbidden, "the recipient's account is disabled or locked")
 	}
 	// Another server's refusal would arrive after the response, and its rooms take messages only from occupants.

@@ -6,6 +6,7 @@ import (
 	"muster/feature/identity/duties/state"
 	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/revision"
+	roomstate "muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
@@ -18,10 +19,11 @@ import (
 
 const (
 	textOnlyLocal = "a duty can be reached only from the chat clients of its own cluster's users, not by bots, peer clusters or federated domains"
-	textNoRooms   = "a duty answers in a group chat, which this device cannot join; use a chat client"
 	textOnlyText  = "a duty's JID takes only new, unencrypted messages; use the room of your conversation for anything else"
 	textVacant    = "Nobody is on duty"
 )
+
+const nsConference = "jabber:x:conference" // XEP-0249
 
 // takeMessage handles a local client's message to a duty.
 func (f *Feature) takeMessage(c *router.Ctx, p *stanza.Packet) bool {
@@ -40,9 +42,10 @@ func (f *Feature) takeMessage(c *router.Ctx, p *stanza.Packet) bool {
 		f.ring(c, p, d, signal)
 	case revision.Amends(p) || isEncrypted(p):
 		refuse(textOnlyText)
-	case p.IsError() || !p.Has(stanza.NSClient, "body"): // such as chat states and receipts
-	case c.Session.Transport == "sip" || c.Session.Transport == "soap":
-		refuse(textNoRooms)
+	case p.IsError():
+	case p.Has(nsConference, "x"):
+		refuse(roomstate.DutyJoinsNoRoom)
+	case !p.Has(stanza.NSClient, "body"): // such as chat states and receipts
 	default:
 		c.SendAfter(p, func(func(*router.Ctx)) { f.rooms.Ask(c, p, d) }) // keeps it out of a batch, and so in order
 	}

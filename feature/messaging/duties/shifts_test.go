@@ -3,6 +3,7 @@ package duties
 import (
 	"testing"
 	"time"
+	_ "time/tzdata"
 
 	"muster/internal/fault"
 )
@@ -26,6 +27,20 @@ func TestParseEnd(t *testing.T) {
 	for text, want := range map[string]fault.Code{"soon": fault.BadRequest, "25:00": fault.BadRequest, "0s": fault.NotAcceptable, "2027-01-18 11:59": fault.NotAcceptable} {
 		if _, err := parseEnd(text, now); !fault.Is(err, want) {
 			t.Errorf("%q: %v, want %v", text, err, want)
+		}
+	}
+}
+
+func TestEndAcrossDaylightSaving(t *testing.T) {
+	berlin, err := time.LoadLocation("Europe/Berlin")
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	evening := time.Date(2027, 3, 27, 20, 0, 0, 0, berlin)
+	for text, want := range map[string]string{"08:00": "08:00", "2027-03-28 08:00": "08:00", "12h": "09:00"} {
+		if got, err := parseEnd(text, evening); err != nil || got.Format("15:04") != want {
+			t.Errorf("%q: %v, %v; want %s", text, got, err, want)
 		}
 	}
 }

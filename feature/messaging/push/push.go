@@ -213,6 +213,9 @@ func (f *Feature) notify(m *message.Message, replayed bool) {
 	}
 	a := alert.Alert{User: to, ID: m.ID(m.To), Number: m.Number, Time: m.Time, Packet: p, Urgent: proposed || missed, MissedCall: missed, Replayed: replayed}
 	a.Conversation, a.Invitation = f.conversationOf(p)
+	if a.Invitation && f.isDutyRoom(p.From) { // the message that caused it has its own notification
+		return
+	}
 	if a.Invitation && p.Has(stanza.NSHints, "no-permanent-store") && (f.r.Resolve(p.From).Class == router.ServiceJID || f.r.IsPeerService(p.From)) {
 		return // a group chat repeats it for a message, which notifies by the user's level for the room
 	}

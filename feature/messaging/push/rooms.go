@@ -93,7 +93,8 @@ type roomMessage struct {
 // describe returns a room's message from the message log.
 func (f *Feature) describe(m *message.Message, p *stanza.Packet) roomMessage {
 	stored, _ := rooms.Get(f.r.State(), p.From.Bare())
-	return roomMessage{Author: m.From, MembersOnly: stored.Config.GetMembersOnly(), NonAnonymous: !stored.Config.GetAnonymous(), Password: stored.Config.GetPassword() != "",
+	membersOnly := stored.Config.GetMembersOnly() || f.isDutyRoom(p.From) // this node may not have the new room yet
+	return roomMessage{Author: m.From, MembersOnly: membersOnly, NonAnonymous: !stored.Config.GetAnonymous(), Password: stored.Config.GetPassword() != "",
 		ManyMembers: f.followed.hasManyMembers(f.r.State(), p.From.Bare()), GroupChat: rooms.IsGroupChat(f.r.State(), p.From), ID: m.ID(m.To), p: p, number: m.Number, time: m.Time, mentions: f.mentionsIn(p)}
 }
 
@@ -166,7 +167,7 @@ func (f *followed) remembered(address jid.JID, find func() web.Members) web.Memb
 
 // said looks whose clients are gone and are to be woken for a message of a room. Every node does so for its own users.
 func (f *Feature) said(m *message.Message, room jid.JID, replayed bool) {
-	members := f.followed.of(f.r.State(), room, f.r.IsPeer)
+	members := f.withHolders(room, f.followed.of(f.r.State(), room, f.r.IsPeer))
 	if len(members) == 0 && !f.browsers.Follows(room) {
 		return
 	}

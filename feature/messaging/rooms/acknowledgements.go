@@ -121,7 +121,7 @@ func (r *room) readers(c *router.Ctx, author jid.JID, people map[string]bool) (a
 
 func isActivePerson(r fsm.Reader, name string) bool {
 	status, exists := user.StatusOf(r, name)
-	return exists && status.Live() && bots.BotID(r, name) == 0
+	return exists && status.Live() && bots.BotID(r, name) == 0 && !user.IsDuty(r, name)
 }
 
 // acknowledgeAtAccount takes a local user's acknowledgement in the user's own actor, so that a crowd does not queue at the room.

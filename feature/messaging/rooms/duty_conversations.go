@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"context"
+	"crypto/rand"
 	"slices"
 	"strings"
 
@@ -128,7 +129,8 @@ func (f *Feature) takeQuestion(c *router.Ctx, r *room, q *question, reply func([
 	}
 
 	r.recordOccupants(c)
-	r.storeQuestion(c, q, r.said(r.asOccupant(c, p.From.Bare()), p), done)
+	asker := r.asOccupant(c, p.From.Bare())
+	r.storeQuestion(c, q, asker, r.said(asker, p), done)
 }
 
 // asOccupant returns a user's occupant, or else one that is not in the room.
@@ -144,13 +146,14 @@ func (r *room) asOccupant(c *router.Ctx, who jid.JID) *occupant {
 	return &occupant{nick: nick.Resource, user: who, is: state.Member, role: participant, id: r.occupantID(c, who)}
 }
 
-// isQuestion reports whether an occupant's message is a new one of a conversation's asker.
+// isQuestion reports whether an occupant's message is a new or corrected one of a conversation's asker.
 func (r *room) isQuestion(c *router.Ctx, o *occupant, p *stanza.Packet) bool {
-	return r.isConversation() && revision.IsOriginal(p) && r.personal(c, o.user) == state.Member
+	return r.isConversation() && isPost(p) && r.personal(c, o.user) == state.Member
 }
 
-// storeQuestion opens the conversation, and then stores out with a mark that no client can set.
-func (r *room) storeQuestion(c *router.Ctx, q *question, out *stanza.Packet, done func(error)) {
+// storeQuestion opens the conversation, and then stores out. A new message gets a mark that no client can set, and so
+// begins a wait. A correction only makes the holders readers again.
+func (r *room) storeQuestion(c *router.Ctx, q *question, o *occupant, out *stanza.Packet, done func(error)) {
 	asker := q.packet.From.Bare()
 	if r.f.committed(q) { // a retry must not open the conversation again
 		done(nil)
@@ -173,8 +176,17 @@ func (r *room) storeQuestion(c *router.Ctx, q *question, out *stanza.Packet, don
 			return
 		}
 
-		out = out.With(stanza.NewBuilder("").Leaf(questionMark, nsRooms).Bytes())
-		r.record(c, out, asker, originOf(r.jid, q), r.attachment(out, q.packet.From, q.key), finish)
+		out, request, refusal := r.withRequest(c, o, out, q.packet.Has(nsAcknowledge, "request")) // now the holders are members
+		if refusal != nil {
+			finish(refusal)
+			return
+		}
+		if revision.IsOriginal(out) {
+			out = out.With(stanza.NewBuilder("").Leaf(questionMark, nsRooms).Bytes())
+		}
+
+		put := message.Put{From: asker.String(), Origin: originOf(r.jid, q), Record: r.attachment(out, q.packet.From, q.key), Acknowledgement: request}
+		r.commit(c, out, put, finish)
 		if r.seats[q.packet.From] == nil {
 			r.inviteToConversation(c, q.packet.From)
 		}
@@ -183,7 +195,7 @@ func (r *room) storeQuestion(c *router.Ctx, q *question, out *stanza.Packet, don
 
 // followConversation follows a stored message.
 func (r *room) followConversation(c *router.Ctx, p *stanza.Packet) {
-	if !r.isConversation() || !revision.IsOriginal(p) {
+	if !r.isConversation() || !isPost(p) {
 		return
 	}
 
@@ -196,38 +208,54 @@ func (r *room) followConversation(c *router.Ctx, p *stanza.Packet) {
 			}
 		})
 	}
-	r.inviteParties(c)
-}
 
-// inviteParties invites the asker and the holders who are online and absent, once for each absence. That is for clients
-// that ignore new bookmarks; all others have the bookmark.
-func (r *room) inviteParties(c *router.Ctx) {
-	for _, p := range r.people(c) {
-		who := jid.MustParse(p.JID)
-		switch {
-		case len(r.users[who]) > 0:
-			delete(r.conversation.invited, who)
-		case !r.conversation.invited[who] && r.f.r.PresenceStore().Online(who) && r.access(c, who).may(toStay):
-			r.inviteToConversation(c, who)
-		}
+	r.inviteHolders(c)
+	if revision.IsOriginal(p) && !p.Has(nsRooms, questionMark) {
+		r.inviteIfAbsent(c, state.AskerOf(c.State(), r.jid))
 	}
 }
 
+func (r *room) inviteHolders(c *router.Ctx) {
+	d, ok := duties.OfRoom(c.State(), r.jid)
+	if !ok {
+		return
+	}
+	for _, h := range d.Holders(c.State()) {
+		r.inviteIfAbsent(c, h.JID)
+	}
+}
+
+// inviteIfAbsent invites a party once for each absence. That is for clients that ignore bookmarks.
+func (r *room) inviteIfAbsent(c *router.Ctx, who jid.JID) {
+	if who.IsZero() || len(r.users[who]) > 0 || r.conversation.invited[who] || !r.access(c, who).may(toStay) {
+		return
+	}
+
+	if r.conversation.invited == nil {
+		r.conversation.invited = map[jid.JID]bool{}
+	}
+	r.conversation.invited[who] = true
+	r.inviteToConversation(c, who)
+}
+
+// inviteToConversation queues the invitation of an offline user. That one does not name the asker, because the shift
+// may have ended when it arrives.
 func (r *room) inviteToConversation(c *router.Ctx, to jid.JID) {
 	d, ok := duties.OfRoom(c.State(), r.jid)
 	if !ok {
 		return
 	}
-	if r.conversation.invited == nil {
-		r.conversation.invited = map[jid.JID]bool{}
-	}
-	r.conversation.invited[to.Bare()] = true
 
-	reason := r.config.Name + ". " + state.PrivacyNotice(d.Name)
+	name, hint := r.config.Name, "no-store"
+	if !r.f.r.PresenceStore().Online(to.Bare()) {
+		name, hint = d.Name, "no-permanent-store"
+	}
+
+	reason := name + ". " + state.PrivacyNotice(d.Name)
 	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Open("invite", "", "from", d.JID.String())
 	b.TextElement("reason", "", reason).Close().Close()
-	b.Leaf("x", nsConference, "jid", r.jid.String(), "reason", reason).Leaf("no-store", stanza.NSHints)
-	c.Route(stanza.WithInner(stanza.KindMessage, "", "", r.jid, to, b.Bytes()))
+	b.Leaf("x", nsConference, "jid", r.jid.String(), "reason", reason).Leaf(hint, stanza.NSHints)
+	c.Route(stanza.WithInner(stanza.KindMessage, "", rand.Text(), r.jid, to, b.Bytes()))
 }
 
 // holderChanged has a new holder invited to the open conversations on this node.
@@ -240,8 +268,9 @@ func (f *Feature) holderChanged(ch fsm.Change) {
 	for _, where := range state.WithGroup(f.r.State(), id) {
 		_ = f.r.RunInActor(jid.MustParse(where), func(c *router.Ctx) { // it fails for the rooms of other nodes
 			f.in(c, func(c *router.Ctx, r *room) {
-				delete(r.conversation.invited, jid.MustParse(name))
-				r.inviteParties(c)
+				holder := jid.MustParse(name)
+				delete(r.conversation.invited, holder)
+				r.inviteIfAbsent(c, holder)
 			})
 		})
 	}

@@ -3,6 +3,7 @@ package rooms
 import (
 	"context"
 	"encoding/json"
+	"slices"
 	"strconv"
 	"time"
 
@@ -37,31 +38,45 @@ type Wait struct {
 	last uint64
 }
 
-// WaitIn returns the unanswered questions of a conversation with a duty.
+// WaitIn returns the unanswered questions of a conversation with a duty, without the retracted ones.
 func (f *Feature) WaitIn(room jid.JID) (w Wait) {
-	have, _ := state.ConversationOf(f.r.State(), room)
-	left := maxWaitEntries
-	message.Walk(f.r.Messages(), message.Range{Owner: room.String(), AfterNumber: have.DoneUpTo, Reverse: true}, func(m *message.Message) bool {
+	entries := f.sinceAnswer(room)
+	view := revision.Among(context.Background(), room.String(), entries)
+	for _, m := range entries {
 		p, err := stanza.ParsePacket(m.XML)
 		switch {
 		case err != nil:
-		case p.Has(nsRooms, escalationMark):
-			w.Escalated = true
-		case p.Has(nsRooms, questionMark):
-			w.First, w.Since, w.last = m.Number, m.Time, max(w.last, m.Number)
-		case revision.IsOriginal(p):
+		case p.Has(nsRooms, escalationMark): // one that an answer has overtaken belongs to no later question
+			w.Escalated = w.First != 0
+		case p.Has(nsRooms, questionMark) && view.Apply(&m) != revision.Retracted:
+			if w.First == 0 {
+				w.First, w.Since = m.Number, m.Time
+			}
+			w.last = m.Number
+		}
+	}
+
+	if w.First != 0 && len(entries) == maxWaitEntries {
+		w.Escalated = true
+	}
+	return w
+}
+
+// sinceAnswer returns a conversation's archive entries after its last answer or Done, oldest first.
+func (f *Feature) sinceAnswer(room jid.JID) (all []message.Message) {
+	have, _ := state.ConversationOf(f.r.State(), room)
+	message.Walk(f.r.Messages(), message.Range{Owner: room.String(), AfterNumber: have.DoneUpTo, Reverse: true}, func(m *message.Message) bool {
+		p, err := stanza.ParsePacket(m.XML)
+		if err == nil && revision.IsOriginal(p) && !p.Has(nsRooms, questionMark) && !p.Has(nsRooms, escalationMark) {
 			return false
 		}
 
-		left--
-		return left > 0
+		all = append(all, *m)
+		return len(all) < maxWaitEntries
 	})
-	if w.First == 0 {
-		return Wait{}
-	}
 
-	w.Escalated = w.Escalated || left == 0
-	return w
+	slices.Reverse(all)
+	return all
 }
 
 // Escalation says why and whether a duty's group was alerted of a wait.

@@ -6,6 +6,7 @@ import (
 	"strings"
 	"unicode"
 
+	duties "muster/feature/identity/duties/state"
 	"muster/feature/messaging/jingle"
 	membership "muster/feature/messaging/membership/state"
 	"muster/feature/messaging/mention"
@@ -127,9 +128,14 @@ func (s *Sender) RoomMessage(m RoomMessage) {
 			if home, ok := s.r.HomeOf(u); !ok || home.Node != s.r.Node() || u == by && !p.Has(stanza.NSBot, "bot") || !local && !member {
 				continue
 			}
-			if !b.stored && membership.Bookmarked(s.r.State(), room.String(), u.String()) {
+			switch {
+			case b.stored:
+			case local && duties.IsConversation(room): // a question comes before its bookmark
+				b.level = m.Default
+			case membership.Bookmarked(s.r.State(), room.String(), u.String()):
 				continue // the user has left the room
 			}
+
 			account, _ := user.Get(s.r.State(), u.String())
 			name := cmp.Or(stored.Config.GetName(), b.name, room.Local)
 			if m.GroupChat {

@@ -25,6 +25,9 @@ const (
 	noPrivateMessages   = 3   // value of Config.PrivateMessages
 )
 
+// DutyJoinsNoRoom explains why a duty can be neither invited nor made a member.
+const DutyJoinsNoRoom = "a duty cannot join a room, so nobody would read it there; add its holder instead"
+
 var conversations = fsm.NewTable("rooms.duty-conversations").Since(duties.Since) // room → ConversationRow
 
 var (
@@ -34,6 +37,7 @@ var (
 	errStillOpen    = fault.Declare("duty.still-open", fault.Conflict, "the duty has %s open conversations, whose askers would get no answer; a holder must mark them as done first")
 	errNotOnDuty    = fault.Declare("duty.not-on-duty", fault.Forbidden, "only a holder of the duty can mark its conversations as done")
 	errConversation = fault.Declare("room.duty-conversation", fault.NotAllowed, "rooms whose names begin with "+duties.RoomPrefix+" are conversations with a duty, and cannot be created or configured")
+	errDutyMember   = fault.Declare("room.duty-member", fault.NotAcceptable, DutyJoinsNoRoom)
 
 	// ErrNewQuestion refuses to close a conversation.
 	ErrNewQuestion = fault.Declare("duty.new-question", fault.Conflict, "the asker has just written again; read the new message first")
@@ -177,6 +181,20 @@ func checkConversation(tx *fsm.Tx, body *roomspb.Set, exists bool) error {
 		body.AddGroup != "", body.RemoveGroup != "", body.OwningGroup != nil}, true)
 	if !exists || isConversation && changesAccess {
 		return errConversation.New(body.Room)
+	}
+	return nil
+}
+
+// checkNoDutyMember refuses to list a duty among a room's members, who would take it for a reader.
+func checkNoDutyMember(tx *fsm.Tx, body *roomspb.Set) error {
+	if tx.Version() < duties.Since {
+		return nil
+	}
+
+	for _, a := range body.Affiliations {
+		if Affiliation(a.Affiliation) >= Member && user.IsDuty(tx, a.Jid) {
+			return errDutyMember.New(a.Jid)
+		}
 	}
 	return nil
 }

@@ -206,6 +206,9 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 	if err := checkConversation(tx, body, have); err != nil {
 		return err
 	}
+	if err := checkNoDutyMember(tx, body); err != nil {
+		return err
+	}
 	if !have {
 		row.Created, row.Config = tx.Time().UnixNano(), &Config{}
 	}
