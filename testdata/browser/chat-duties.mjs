@@ -70,7 +70,10 @@ try {
   await asker.page.keyboard.sendCharacter("service");
   await asker.shows("Service desk", "dialog[open]");
   await asker.page.keyboard.press("Escape");
-  await asker.open(duty);
+  await asker.click("[data-do=new-conversation]");
+  await asker.page.waitForSelector("dialog[open] input");
+  await asker.page.keyboard.sendCharacter("service");
+  await asker.click(`[data-do=pick][data-jid="${duty}"]`); // it opens the duty, which joins no group chat
   await asker.shows("Nobody is on duty", "#talk > header");
   await holder.click("[data-do=duties]");
   await holder.click(`${row} [data-do=duty-take]`);

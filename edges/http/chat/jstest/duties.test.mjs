@@ -3,6 +3,7 @@ import { offlineSession } from './render.mjs';
 import assert from 'node:assert/strict';
 import { test } from 'node:test';
 
+import { readCall } from '../static/call-log.js';
 import { dutyNotice } from '../static/duty-texts.ts';
 import { ns, parse } from '../static/xml.js';
 
@@ -13,7 +14,7 @@ const removal = parse(
 function onDuty(t) {
   t.mock.timers.enable({ apis: ['setTimeout'] });
   const s = offlineSession();
-  s.duties.all = [{ jid: desk, id: '2a', name: 'Desk', member: true, holders: [{ jid: s.me, name: 'Me' }], conversations: [] }];
+  s.duties.all = [{ jid: desk, id: '2a', name: 'Desk', member: true, holders: [{ jid: s.me, name: 'Me' }], conversations: [{ room, name: 'Ann' }] }];
   s.rooms.all.set(room, { jid: room, nick: 'Me', here: true, saved: true, people: new Map() });
   const content = `<body>Secret</body><stanza-id xmlns='${ns.sid}' by='${room}' id='s1'/>`;
   s.talks.take(parse(`<message xmlns='${ns.client}' type='groupchat' id='1' from='${room}/Ann'>${content}</message>`));
@@ -37,6 +38,17 @@ test('a former holder keeps a draft, but not the messages', (t) => {
 test('a room of another server is no conversation of a duty', (t) => {
   const s = onDuty(t);
   assert.deepEqual([s.duties.ofRoom(room)?.jid, s.duties.ofRoom(room.replace('example.test', 'other.test'))], [desk, undefined]);
+});
+
+test('a duty of another IM domain has its conversation there', (t) => {
+  const s = onDuty(t), own = room.replace('example.test', 'branch.test');
+  s.duties.all.push({ jid: 'desk@branch.test', id: '2b', name: 'Branch desk', room: own, holders: [], conversations: [] });
+  assert.equal(s.duties.title(own), 'Branch desk');
+});
+
+test('a call names the duty for which it rings', () => {
+  const content = `<propose xmlns='${ns.calls}' id='c'/><duty xmlns='urn:muster:duty:0' jid='${desk}'/>`;
+  assert.equal(readCall(parse(`<message xmlns='${ns.client}' from='ann@example.test/pc'>${content}</message>`)).duty, desk);
 });
 
 test('the presence of a duty names the end of the shift once', (t) => {

@@ -140,9 +140,9 @@ export class Alerts {
     this.#raise(alert).catch(() => {}); // a browser that cannot display it has still played the sound
   }
 
-  /** Displays a conversation's alert, unless the user's alerts are paused. due says whether it still has its reason. */
-  interrupt(alert: Alert & { jid: string }, due: () => boolean = () => true): void {
-    void this.#session.pauses.own(alert.jid).then((pause) => {
+  /** Displays a conversation's alert, unless the user's alerts are paused. due says whether it still has its reason; duty is the one that was called. */
+  interrupt(alert: Alert & { jid: string }, due: () => boolean = () => true, duty?: string): void {
+    void this.#session.pauses.own(duty ?? alert.jid).then((pause) => {
       if (this.#stopped.signal.aborted || !due()) return;
       if (pause) this.#held.add(alert.jid, pause);
       else this.show(alert);

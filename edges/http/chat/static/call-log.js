@@ -16,6 +16,7 @@ import { child, children, ns, textOf } from './xml.js';
  * @property {Failure} [failure]
  * @property {string} [name] the sender's (XEP-0172)
  * @property {string} [callee] the name of the number that the user has called
+ * @property {string} [duty] JID of the duty that was called
  * @property {Party} [forwarder] who forwarded a telephone call
  * @property {Party} [party] who was on it at its end, if that is another number
  * @property {number} [seconds] the duration of a telephone call; NaN if it is not given
@@ -54,6 +55,7 @@ export const readCall = (message) => {
     action: el.localName, id, media, reason: child(el, 'tie-break') ? 'tie-break' : reasonOf(el), failure: failureOf(child(el, 'reason', ns.jingle)),
     name: cleanName(textOf(message, 'nick', ns.nick)),
     callee: cleanName(child(el, 'callee', ns.softphone)?.getAttribute('name')),
+    duty: child(message, 'duty', 'urn:muster:duty:0')?.getAttribute('jid') ?? undefined,
     forwarder: partyIn('diverted'),
     party: partyIn('party'),
     seconds: Number(child(el, 'duration', ns.softphone)?.getAttribute('seconds') ?? NaN),

@@ -44,6 +44,8 @@ export class Call {
   answering = false;
   /** Whether the other party has put the call on hold. */
   peerHeld = false;
+  /** @type {string | undefined} JID of the duty for which it rings */
+  duty;
   /** Why it ended, if the user should be told. */
   note = '';
   /** @type {Element | undefined} the session-initiate that was received */

@@ -249,23 +249,24 @@ export class Calls {
    * @param {CallSignal} signal
    * @param {number} [sent] when, if it was delayed
    */
-  async #proposed(from, { id, media }, sent) {
+  async #proposed(from, { id, media, duty }, sent) {
     if (!media.length || !resource(from) || !this.#isUser(bare(from)) || (sent && Date.now() - sent > ringTimeout)) return;
     if (sent || Date.now() - this.#connectedAt < backlogPeriod) {
       const entry = await this.#archived(bare(from), id);
       if (entry?.outcome !== 'ringing' || Date.now() - entry.time > ringTimeout || this.session.stream.state === 'ended') return;
     }
-    if (!this.#known(from, id)) this.#incoming(from, id, media.includes('video'));
+    if (!this.#known(from, id)) this.#incoming(from, id, media.includes('video'), undefined, duty);
   }
 
-  /** @type {(from: string, id: string, video: boolean, offer?: Element) => void} */
-  #incoming(from, id, video, offer) {
+  /** @type {(from: string, id: string, video: boolean, offer?: Element, duty?: string) => void} */
+  #incoming(from, id, video, offer, duty) {
     const { session, active: own } = this, call = this.#create({ id, peer: from, outgoing: false, video });
     const crossed = !!own && !call.gateway && own.jid === call.jid && ['starting', 'calling'].includes(own.state);
     // An automatic response would tell a stranger that the user is online.
     const trusted = call.gateway || !isExternal(call.jid) || ['from', 'both'].includes(session.people.roster.get(call.jid)?.subscription);
     const busy = !!own && !(this.softphone.callWaiting && this.lineFree && (own.gateway || call.gateway));
     this.#remember(from, id);
+    call.duty = duty;
     call.ring(offer);
     if (crossed && own.state === 'calling' && own.id < id && !offer) { call.end('tie-break'); return; }
     if (crossed) own.end('tie-break');

@@ -3,7 +3,7 @@
 
 import type { Commands } from './commands.js';
 import type { Conversations } from './conversations.js';
-import { dutyID, isDutyRoom } from './duty-rooms.ts';
+import { isDutyRoom } from './duty-rooms.ts';
 import { bare } from './message.js';
 import { keepTrying } from './retry.ts';
 import type { Rooms } from './rooms.js';
@@ -73,10 +73,9 @@ export class Duties {
 
   at(jid: string): Duty | undefined { return this.all.find((duty) => duty.jid === jid); }
 
-  /** The duty of which a room is a conversation. */
+  /** The duty of the user's own conversation, or of an open one that the user answers. */
   ofRoom(jid: string): Duty | undefined {
-    const id = dutyID(jid);
-    return id && jid.endsWith(`@${this.#session.rooms.clusterServices()[0]}`) ? this.all.find((duty) => duty.id === id) : undefined;
+    return isDutyRoom(jid) ? this.all.find((duty) => duty.room === jid || duty.conversations.some(({ room }) => room === jid)) : undefined;
   }
 
   /** An asker knows the conversation by the duty's name, and a holder by the asker's. */

@@ -31,7 +31,7 @@ function useTabInCall(s: Session, ringing: Call | undefined): boolean | undefine
 function useMayRing(s: Session, ringing: Call | undefined): boolean {
   const [allowed, setAllowed] = useState<Call>();
   useLayoutEffect(() => {
-    if (ringing) void s.pauses.own().then((pause) => setAllowed(pause ? undefined : ringing));
+    if (ringing) void s.pauses.own(ringing.duty).then((pause) => setAllowed(pause ? undefined : ringing));
   }, [s, ringing]);
   return !!ringing && allowed === ringing;
 }

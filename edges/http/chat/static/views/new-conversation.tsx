@@ -66,11 +66,23 @@ function UserPicker({ label, note, exclude = [], submit, onSubmit, commands }: P
   const [picked, setPicked] = useState<string[]>([]);
   const words = text.trim(), results = useUserResults(words);
   const eligible = ({ jid }: FoundUser) => !picked.includes(jid) && !exclude.includes(jid) && !jid.includes('/') && !isAlias(jid) && !isPhone(jid) && !s.rooms.has(jid);
-  const all = results.users.filter(eligible), shown = all.slice(0, results.limit), { typedJID } = results;
-  if (typedJID && eligible({ jid: typedJID }) && !shown.some(({ jid }) => jid === typedJID)) shown.push({ jid: typedJID });
+  const mayBeDirect = !!commands && !picked.length; // a duty joins no group chat or room
+  const offered = (user: FoundUser) => eligible(user) && (mayBeDirect || !s.duties.at(user.jid));
+  const all = results.users.filter(offered), shown = all.slice(0, results.limit), { typedJID } = results;
+  if (typedJID && offered({ jid: typedJID }) && !shown.some(({ jid }) => jid === typedJID)) shown.push({ jid: typedJID });
   useListedPresence(shown.map(({ jid }) => jid));
 
-  const pick = (jid: string) => { setPicked([...picked, jid]); setText(''); s.people.lookup.request(jid); };
+  function pick(jid: string) {
+    if (s.duties.at(jid)) {
+      closeFinder();
+      openConversation(jid);
+      return;
+    }
+
+    setPicked([...picked, jid]);
+    setText('');
+    s.people.lookup.request(jid);
+  }
   const unpick = (jid: string) => { setPicked(picked.filter((other) => other !== jid)); document.getElementById('seek')?.focus(); };
   const finish = () => { closeFinder(); return onSubmit(picked); };
   function onKey(key: string, navigated: boolean) {

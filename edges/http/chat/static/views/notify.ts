@@ -23,12 +23,12 @@ export const alertEvents = {
 };
 
 /** Shows the notification of a ringing or missed call, unless the user is looking at the page. */
-export function notifyCall({ jid, id, name }: { jid: string, id: string, name: string }, step: 'ringing' | 'missed', text: string): void {
+export function notifyCall({ jid, id, name, duty }: { jid: string, id: string, name: string, duty?: string }, step: 'ringing' | 'missed', text: string): void {
   const s = currentSession.peek();
   if (s?.watching()) closeCallNotification(jid);
   else {
     const due = () => step === 'missed' || [...s?.calls.live ?? []].some((call) => call.id === id && call.state === 'ringing');
-    s?.alerts.interrupt({ kind: 'call', jid, id: `${step} ${id}`, title: name, body: text, requireInteraction: step === 'ringing' }, due);
+    s?.alerts.interrupt({ kind: 'call', jid, id: `${step} ${id}`, title: name, body: text, requireInteraction: step === 'ringing' }, due, duty);
   }
 }
 
