@@ -7,11 +7,11 @@ import (
 	"strings"
 	"unicode/utf8"
 
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	"github.com/yuin/goldmark/parser"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/text"
+	"github.com/yuin/goldmark/v2/util"
 
 	"muster/internal/format/styling"
 )
@@ -33,6 +33,8 @@ var (
 	fenceLine    = regexp.MustCompile("(?m)^[ >]*`{3,} ?[\\w+#.-]*[ \t]*$")
 	indentation  = regexp.MustCompile(`^[^\n]*\n(?: {0,3}> ?)*([ \t]*)`)
 	scheme       = regexp.MustCompile(`^[a-zA-Z][a-zA-Z+.-]*:|^www\.`)
+	bareURL      = regexp.MustCompile(`^https?://[^\s<>]*[^\s<>*_~]`)
+	bareWWW      = regexp.MustCompile(`^www\.[\w.-]+\.[a-z]+(?:[/#?][!-;=?-~]*)?`) // ends before other scripts and markup
 	escaped      = regexp.MustCompile(`\\[[:punct:]]|&#?\w{1,32};`)
 	nonSpace     = regexp.MustCompile(`\S+`)
 	literal      = regexp.MustCompile(`\\[\pL\pN]|\\\.\S|^[A-Za-z]:\\`) // marks a Windows path or a regular expression, which senders do not escape
@@ -41,12 +43,22 @@ var (
 
 // markdownParser omits what would drop or change a sender's characters, or needs no conversion: HTML, link
 // definitions, lists, tables and rules.
-var markdownParser = parser.NewParser(
-	parser.WithBlockParsers(util.Prioritized(parser.NewCodeBlockParser(), 1), util.Prioritized(parser.NewATXHeadingParser(), 2),
-		util.Prioritized(parser.NewFencedCodeBlockParser(), 3), util.Prioritized(parser.NewBlockquoteParser(), 4), util.Prioritized(parser.NewParagraphParser(), 5)),
-	parser.WithInlineParsers(util.Prioritized(parser.NewCodeSpanParser(), 1), util.Prioritized(parser.NewLinkParser(), 2), util.Prioritized(sequenceParser{}, 3),
-		util.Prioritized(delimiter('*'), 4), util.Prioritized(delimiter('_'), 5), util.Prioritized(delimiter('~'), 6),
-		util.Prioritized(extension.NewLinkifyParser(extension.WithLinkifyURLRegexp(regexp.MustCompile(`^https?://[^\s<>]*[^\s<>*_~]`))), 7)))
+var markdownParser = parser.New(
+	parser.WithDefaultParsers(false),
+	parser.WithBlockParsers(
+		util.Prioritized(parser.NewCodeBlockParser(), 1),
+		util.Prioritized(parser.NewATXHeadingParser(), 2),
+		util.Prioritized(parser.NewFencedCodeBlockParser(), 3),
+		util.Prioritized(parser.NewBlockquoteParser(), 4),
+		util.Prioritized(parser.NewParagraphParser(), 5)),
+	parser.WithInlineParsers(
+		util.Prioritized(parser.NewCodeSpanParser(), 1),
+		util.Prioritized(parser.NewLinkParser(), 2),
+		util.Prioritized[parser.InlineParser](sequenceParser{}, 3),
+		util.Prioritized[parser.InlineParser](delimiter('*'), 4),
+		util.Prioritized[parser.InlineParser](delimiter('_'), 5),
+		util.Prioritized[parser.InlineParser](delimiter('~'), 6)),
+	parser.WithExtensions(extension.NewLinkifyParser(extension.WithURLRegexp(bareURL), extension.WithWWWRegexp(bareWWW))))
 
 // markup parses a text in either dialect. Slack and Mattermost share the payload format, so only the text can tell.
 func (r *reader) markup(text string) spans {
@@ -80,7 +92,7 @@ func (r *reader) markdown(source string) spans {
 	r.markdownBytes += len(source)
 	parse := func(source string) spans {
 		d := document(source)
-		return d.children(markdownParser.Parse(text.NewReader(d)), 0)
+		return d.children(markdownParser.Parse(d), 0)
 	}
 	if n := len(fenceLine.FindAllString(source, -1)); n%2 == 0 && n == len(backticks.FindAllString(source, -1)) {
 		return parse(source)
@@ -96,16 +108,18 @@ func (d document) children(parent ast.Node, depth int) (out spans) {
 	flush := func() { out, run = append(out, words(unescape(run), true)...), nil }
 	for n := parent.FirstChild(); n != nil; n = n.NextSibling() {
 		if t, ok := n.(*ast.Text); ok {
-			if run = append(run, t.Value(d)...); t.SoftLineBreak() || t.HardLineBreak() {
+			if run = append(run, t.Value.Bytes(d)...); t.SoftLineBreak() || t.HardLineBreak() {
 				run = append(run, '\n')
-				if m := indentation.FindSubmatch(d[t.Segment.Stop:]); m != nil {
+				if m := indentation.FindSubmatch(d[t.Value.Index().Stop:]); m != nil {
 					run = append(run, m[1]...)
 				}
 			}
 			continue
 		}
-		if flush(); n.Type() == ast.TypeBlock && n.PreviousSibling() != nil {
-			if out = append(out, styling.Plain("\n")...); n.HasBlankPreviousLines() {
+		flush()
+		if block, ok := n.(ast.BlockNode); ok && n.PreviousSibling() != nil {
+			out = append(out, styling.Plain("\n")...)
+			if block.HasBlankPreviousLines() {
 				out = append(out, styling.Plain("\n")...)
 			}
 		}
@@ -127,22 +141,16 @@ func (d document) node(n ast.Node, depth int) spans {
 		return wrap(styling.Strong)
 	case *ast.Blockquote:
 		return wrap(styling.Quote)
-	case *ast.FencedCodeBlock:
-		return spans{{Kind: styling.CodeBlock, Text: codeText(string(n.Lines().Value(d))), Language: d.info(n)}}
 	case *ast.CodeBlock:
-		return spans{{Kind: styling.CodeBlock, Text: codeText(string(n.Lines().Value(d)))}}
+		return spans{{Kind: styling.CodeBlock, Text: codeText(n.Value.Str(d)), Language: n.Info.Str(d)}}
 	case *ast.CodeSpan:
-		var code []byte
-		for c := n.FirstChild(); c != nil; c = c.NextSibling() {
-			code = append(code, c.(*ast.Text).Value(d)...)
-		}
-		return spans{{Kind: styling.Code, Text: codeText(string(code))}}
+		return spans{{Kind: styling.Code, Text: codeText(d.code(n))}}
 	case *ast.AutoLink: // without brackets, where it ends is the reader's guess as much as ours
-		return styling.Plain(entities.Replace(string(n.Label(d))))
+		return styling.Plain(entities.Replace(n.Label.Str(d)))
 	case *ast.Link:
-		return markdownLink("[", d.children(n, depth), n.Destination, n.Title)
+		return markdownLink("[", d.children(n, depth), n.Destination.Bytes(d), n.Title.Bytes(d))
 	case *ast.Image:
-		return markdownLink("![", d.children(n, depth), n.Destination, n.Title)
+		return markdownLink("![", d.children(n, depth), n.Destination.Bytes(d), n.Title.Bytes(d))
 	case *sequenceNode:
 		return sequence(n.source)
 	case *delimited:
@@ -154,11 +162,13 @@ func (d document) node(n ast.Node, depth int) spans {
 	return d.children(n, depth)
 }
 
-func (d document) info(n *ast.FencedCodeBlock) string {
-	if n.Info == nil {
-		return ""
+// code returns a code span's text without its padding. Unlike CommonMark, it retains line breaks.
+func (d document) code(n *ast.CodeSpan) string {
+	raw := n.Value.Str(d)
+	if len(n.Value.Value(d)) == len(raw)-2 {
+		return raw[1 : len(raw)-1]
 	}
-	return string(n.Info.Value(d))
+	return raw
 }
 
 func markdownLink(opening string, label spans, destination, title []byte) (out spans) {
@@ -179,7 +189,7 @@ func unescape(raw []byte) string {
 		return escaped.ReplaceAllFunc(w, func(match []byte) []byte {
 			switch {
 			case match[0] != '\\':
-				return util.ResolveEntityNames(util.ResolveNumericReferences(match))
+				return text.NewDecoder().Decode(match)
 			case keep:
 				return match
 			}
@@ -196,8 +206,8 @@ type sequenceNode struct {
 	source string
 }
 
-func (*sequenceNode) Kind() ast.NodeKind              { return kindSequence }
-func (n *sequenceNode) Dump(source []byte, level int) { ast.DumpHelper(n, source, level, nil, nil) }
+func (*sequenceNode) Kind() ast.NodeKind          { return kindSequence }
+func (n *sequenceNode) Dump([]byte) *ast.NodeDump { return ast.NewNodeDump(n, nil) }
 
 type sequenceParser struct{}
 
@@ -210,7 +220,10 @@ func (sequenceParser) Parse(_ ast.Node, block text.Reader, _ parser.Context) ast
 		return nil
 	}
 	block.Advance(len(match))
-	return &sequenceNode{source: string(match)}
+
+	n := &sequenceNode{source: string(match)}
+	n.Init(n)
+	return n
 }
 
 // delimited is emphasis or strikethrough. Unlike goldmark's nodes, it retains its delimiter.
@@ -219,13 +232,13 @@ type delimited struct {
 	mark string
 }
 
-func (*delimited) Kind() ast.NodeKind              { return kindDelimited }
-func (n *delimited) Dump(source []byte, level int) { ast.DumpHelper(n, source, level, nil, nil) }
+func (*delimited) Kind() ast.NodeKind          { return kindDelimited }
+func (n *delimited) Dump([]byte) *ast.NodeDump { return ast.NewNodeDump(n, nil) }
 
 // style returns false for delimiters that are likely to be text, as in 2*3*4, logs/*/*.gz or __init__.
 func (n *delimited) style(d document) (styling.Kind, bool) {
 	if before, ok := n.PreviousSibling().(*ast.Text); ok && !before.SoftLineBreak() && !before.HardLineBreak() {
-		if v := before.Value(d); len(v) > 0 && (util.IsAlphaNumeric(v[len(v)-1]) || v[len(v)-1] == '/') {
+		if v := before.Value.Bytes(d); len(v) > 0 && (util.IsAlphaNumeric(v[len(v)-1]) || v[len(v)-1] == '/') {
 			return 0, false
 		}
 	}
@@ -233,12 +246,22 @@ func (n *delimited) style(d document) (styling.Kind, bool) {
 	case "**":
 		return styling.Strong, true
 	case "__":
-		first, ok := n.FirstChild().(*ast.Text)
-		return styling.Strong, !ok || n.ChildCount() > 1 || bytes.ContainsRune(first.Value(d), ' ')
+		return styling.Strong, !n.isWord(d)
 	case "~~":
 		return styling.Strike, true
 	}
 	return styling.Emphasis, n.mark != "~"
+}
+
+// isWord reports whether the delimiters enclose only text without spaces or line breaks.
+func (n *delimited) isWord(d document) bool {
+	for child := n.FirstChild(); child != nil; child = child.NextSibling() {
+		t, ok := child.(*ast.Text)
+		if !ok || t.SoftLineBreak() || t.HardLineBreak() || bytes.ContainsRune(t.Value.Bytes(d), ' ') {
+			return false
+		}
+	}
+	return true
 }
 
 // delimiter parses the runs of one character.
@@ -248,18 +271,11 @@ func (c delimiter) Trigger() []byte                         { return []byte{byte
 func (c delimiter) IsDelimiter(b byte) bool                 { return b == byte(c) }
 func (delimiter) CanOpenCloser(a, b *parser.Delimiter) bool { return a.Char == b.Char }
 func (c delimiter) OnMatch(length int) ast.Node {
-	return &delimited{mark: strings.Repeat(string(rune(c)), length)}
+	n := &delimited{mark: strings.Repeat(string(rune(c)), length)}
+	n.Init(n)
+	return n
 }
 
 func (c delimiter) Parse(_ ast.Node, block text.Reader, pc parser.Context) ast.Node {
-	before := block.PrecendingCharacter()
-	line, segment := block.PeekLine()
-	run := parser.ScanDelimiter(line, before, 1, c)
-	if run == nil {
-		return nil
-	}
-	run.Segment = segment.WithStop(segment.Start + run.OriginalLength)
-	block.Advance(run.OriginalLength)
-	pc.PushDelimiter(run)
-	return run
+	return parser.ParseDelimiter(block, 1, c, pc)
 }

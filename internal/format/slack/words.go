@@ -4,7 +4,7 @@ import (
 	"regexp"
 	"strings"
 
-	"github.com/yuin/goldmark-emoji/definition"
+	"github.com/yuin/goldmark-emoji/v2/definition"
 
 	"muster/internal/format/styling"
 )

@@ -10,7 +10,8 @@ import (
 	"os"
 	"time"
 
-	"github.com/pion/dtls/v3"
+	"github.com/pion/dtls/v4"
+	"github.com/pion/dtls/v4/pkg/protocol"
 	"github.com/pion/logging"
 	"github.com/pion/srtp/v3"
 	"github.com/pion/transport/v5/deadline"
@@ -76,11 +77,12 @@ func (c *Call) newDTLS(active bool) (*dtls.Conn, error) {
 	profiles := dtls.WithSRTPProtectionProfiles(dtls.SRTP_AEAD_AES_128_GCM, dtls.SRTP_AEAD_AES_256_GCM, dtls.SRTP_AES128_CM_HMAC_SHA1_80)
 	verify := dtls.WithVerifyPeerCertificate(c.client.remote.verify)
 	silent := dtls.WithLoggerFactory(&logging.DefaultLoggerFactory{DefaultLogLevel: logging.LogLevelDisabled})
-	if active { // the fingerprint replaces the certificate chain
-		return dtls.ClientWithOptions(records, records.LocalAddr(), certificate, profiles, verify, silent, dtls.WithInsecureSkipVerify(true))
+	version := dtls.WithMaxVersion(protocol.Version1_2) // which every WebRTC client has (RFC 8827)
+	if active {                                         // the fingerprint replaces the certificate chain
+		return dtls.Client(records, records.LocalAddr(), certificate, profiles, verify, silent, version, dtls.WithInsecureSkipVerify(true))
 	}
 	// ICE has verified the address, so no cookie is needed.
-	return dtls.ServerWithOptions(records, records.LocalAddr(), certificate, profiles, verify, silent,
+	return dtls.Server(records, records.LocalAddr(), certificate, profiles, verify, silent, version,
 		dtls.WithClientAuth(dtls.RequireAnyClientCert), dtls.WithInsecureSkipVerifyHello(true))
 }
 

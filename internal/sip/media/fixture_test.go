@@ -17,8 +17,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/pion/dtls/v3"
-	"github.com/pion/dtls/v3/pkg/crypto/selfsign"
+	"github.com/pion/dtls/v4"
+	"github.com/pion/dtls/v4/pkg/crypto/selfsign"
 	"github.com/pion/rtp"
 	"github.com/pion/srtp/v3"
 	"github.com/pion/stun/v4"
@@ -234,9 +234,9 @@ func (b *browser) connect(active bool) error {
 	var conn *dtls.Conn
 	var err error
 	if peer := net.UDPAddrFromAddrPort(b.to); active {
-		conn, err = dtls.ClientWithOptions(lent, peer, certificate, profiles, dtls.WithInsecureSkipVerify(true))
+		conn, err = dtls.Client(lent, peer, certificate, profiles, dtls.WithInsecureSkipVerify(true))
 	} else {
-		conn, err = dtls.ServerWithOptions(lent, peer, certificate, profiles, dtls.WithClientAuth(dtls.RequireAnyClientCert))
+		conn, err = dtls.Server(lent, peer, certificate, profiles, dtls.WithClientAuth(dtls.RequireAnyClientCert))
 	}
 	must(b.tb, err)
 	defer conn.Close()

@@ -9,12 +9,12 @@ import (
 	"strings"
 	"unicode"
 
-	"github.com/yuin/goldmark"
-	"github.com/yuin/goldmark/ast"
-	"github.com/yuin/goldmark/extension"
-	tables "github.com/yuin/goldmark/extension/ast"
-	"github.com/yuin/goldmark/text"
-	"github.com/yuin/goldmark/util"
+	"github.com/yuin/goldmark/v2/ast"
+	"github.com/yuin/goldmark/v2/extension"
+	tables "github.com/yuin/goldmark/v2/extension/ast"
+	"github.com/yuin/goldmark/v2/parser"
+	"github.com/yuin/goldmark/v2/renderer/html"
+	"github.com/yuin/goldmark/v2/text"
 )
 
 // referenceFolder has the generated tables, in which each alarm, setting and metric is a section of its own.
@@ -43,10 +43,7 @@ type Section struct {
 }
 
 func render(files fs.FS, name string, source []byte) (*Page, error) {
-	// The default alignment is an inline style, which the console's Content-Security-Policy forbids.
-	table := extension.NewTable(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
-	markdown := goldmark.New(goldmark.WithExtensions(table))
-	document := markdown.Parser().Parse(text.NewReader(source))
+	document := parser.New(parser.WithExtensions(extension.NewTableParser())).Parse(source)
 
 	page := &Page{Path: name, Title: name, anchors: map[string]bool{}}
 	for _, node := range descendants(document) {
@@ -54,11 +51,13 @@ func render(files fs.FS, name string, source []byte) (*Page, error) {
 	}
 	page.divide(document, source)
 
-	var html bytes.Buffer
-	if err := markdown.Renderer().Render(&html, source, document); err != nil {
+	// The default alignment is an inline style, which the console's Content-Security-Policy forbids.
+	table := extension.NewTableHTMLRenderer(extension.WithTableCellAlignMethod(extension.TableCellAlignAttribute))
+	var out bytes.Buffer
+	if err := html.New(html.WithExtensions(table)).Render(&out, source, document); err != nil {
 		return nil, err
 	}
-	page.HTML = template.HTML(html.String())
+	page.HTML = template.HTML(out.String())
 	return page, nil
 }
 
@@ -66,16 +65,17 @@ func render(files fs.FS, name string, source []byte) (*Page, error) {
 func (p *Page) adapt(files fs.FS, node ast.Node, source []byte) {
 	switch node := node.(type) {
 	case *ast.Image:
-		p.addLink(string(node.Destination))
+		p.addLink(node.Destination.Value(source))
 	case *ast.Link:
-		file := p.addLink(string(node.Destination))
+		file := p.addLink(node.Destination.Value(source))
 		if file != "" && !exists(files, file) { // such as a page for developers
 			unwrap(node)
 		}
 	case *ast.RawHTML: // an XML element in a sentence
-		node.Parent().ReplaceChild(node.Parent(), node, ast.NewString(node.Segments.Value(source)))
+		element := text.NewSingleLineValue(node.Value.Str(source), text.IdentityDecoder)
+		node.Parent().ReplaceChild(node, ast.NewText(element))
 	case *tables.Table: // a wide one must scroll by keyboard
-		node.SetAttributeString("tabindex", "0")
+		setAttribute(node, "tabindex", "0")
 	}
 }
 
@@ -104,7 +104,7 @@ func (p *Page) divide(document ast.Node, source []byte) {
 			title := plain(node, source)
 			heading = len(p.Sections)
 			p.Sections = append(p.Sections, Section{Title: title, Anchor: p.addAnchor(node, slug(title)), Level: node.Level})
-		case *ast.Paragraph, *ast.TextBlock, *ast.CodeBlock, *ast.FencedCodeBlock, *tables.TableRow:
+		case *ast.Paragraph, *ast.CodeBlock, *tables.TableRow:
 			content := plain(node, source)
 			if name := p.rowName(node, source); name != "" {
 				kind, _, _ := strings.Cut(name, "/") // node-down/NODE
@@ -144,9 +144,10 @@ func (p *Page) rowName(node ast.Node, source []byte) string {
 
 // labelCells gives a row's cells the names of their columns, which a narrow screen shows beside them.
 func labelCells(row ast.Node, source []byte) {
-	column := row.Parent().FirstChild().FirstChild()
+	header := row.Parent().PreviousSibling()
+	column := header.FirstChild()
 	for cell := row.FirstChild(); cell != nil && column != nil; cell = cell.NextSibling() {
-		cell.SetAttributeString("data-name", plain(column, source))
+		setAttribute(cell, "data-name", plain(column, source))
 		column = column.NextSibling()
 	}
 }
@@ -159,8 +160,12 @@ func (p *Page) addAnchor(node ast.Node, name string) string {
 	}
 
 	p.anchors[anchor] = true
-	node.SetAttributeString("id", anchor)
+	setAttribute(node, "id", anchor)
 	return anchor
+}
+
+func setAttribute(node ast.Node, name, value string) {
+	node.SetAttribute(name, text.NewMultiLineValue(value, text.IdentityDecoder))
 }
 
 func slug(title string) string {
@@ -181,14 +186,14 @@ func plain(root ast.Node, source []byte) string {
 	for _, node := range descendants(root) {
 		switch node := node.(type) {
 		case *ast.Text:
-			b.Write(util.UnescapePunctuations(node.Value(source)))
+			b.WriteString(node.Value.Value(source))
 			if node.SoftLineBreak() || node.HardLineBreak() {
 				b.WriteByte(' ')
 			}
-		case *ast.String:
-			b.Write(node.Value)
-		case *ast.CodeBlock, *ast.FencedCodeBlock:
-			b.Write(node.Lines().Value(source))
+		case *ast.CodeSpan:
+			b.WriteString(node.Value.Value(source))
+		case *ast.CodeBlock:
+			b.Write(node.Value.Bytes(source))
 		case *tables.TableCell:
 			if node != root && node.PreviousSibling() != nil {
 				b.WriteString(" · ")
@@ -211,7 +216,7 @@ func descendants(root ast.Node) []ast.Node {
 func unwrap(node ast.Node) {
 	parent := node.Parent()
 	for node.HasChildren() {
-		parent.InsertBefore(parent, node, node.FirstChild())
+		parent.InsertBefore(node, node.FirstChild())
 	}
-	parent.RemoveChild(parent, node)
+	parent.RemoveChild(node)
 }
