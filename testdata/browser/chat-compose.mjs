@@ -131,7 +131,7 @@ try {
     await closed();
     await keys("Enter");
     await receives("*Go*\n1. a\n2. b (https://example.test/plan)");
-    await keys("x", "Control+a", "Tab", "Tab", "Tab", "ArrowRight", "Enter");
+    await keys("x", "Control+a", "Tab", "Tab", "Tab", "Tab", "ArrowRight", "Enter");
     assert.equal(await draft(), "_x_");
     await keys("Control+z");
     assert.equal(await draft(), "x");

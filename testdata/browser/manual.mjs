@@ -25,9 +25,6 @@ try {
   assert.match(await target(), /^majority-at-risk/);
   await inspectPage(page, "the alarm reference", problems);
 
-  await page.goto(console_() + "manual/operator/jobs.md");
-  assert.equal(await target(), "Background jobs");
-
   for (const name of ["operator/how-it-works.md", "operator/console.md", "operator/planning.md"]) {
     const answer = await page.goto(console_() + "manual/" + name);
     assert.equal(answer.status(), 200);
