@@ -5,7 +5,8 @@ import { readdirSync, readFileSync } from 'node:fs';
 import { createRequire } from 'node:module';
 import { dirname, join } from 'node:path';
 
-const { preProcessFile } = createRequire(new URL('../../.cache/chat/', import.meta.url))('typescript');
+// The linter's TypeScript 6 has this function, and the web chat's TypeScript 7 does not.
+const { preProcessFile } = createRequire(new URL('../../.cache/lint/js/', import.meta.url))('typescript');
 const root = process.argv[2];
 const modules = readdirSync(root, { recursive: true }).filter((name) => /\.(js|tsx?)$/.test(name)).sort();
 

@@ -31,12 +31,12 @@ fail() {
 
 . "$HERE/../packages.sh"
 command -v chromium >/dev/null || packages chromium
-command -v npm >/dev/null || fail "node and npm are needed (Debian: apt-get install nodejs npm)"
+command -v npm >/dev/null || fail "Node.js and npm are required; see CONTRIBUTING.md"
 if ! cmp -s "$HERE/package.json" "$BROWSER_MODULES/installed.json"; then
 	rm -rf "$BROWSER_MODULES"
 	mkdir -p "$BROWSER_MODULES"
 	cp "$HERE/package.json" "$BROWSER_MODULES/"
-	npm install --prefix "$BROWSER_MODULES" --no-package-lock --no-audit --no-fund --loglevel error || fail "the packages cannot be installed"
+	npm install --prefix "$BROWSER_MODULES" --engine-strict --no-package-lock --no-audit --no-fund --loglevel error || fail "the packages cannot be installed"
 	cp "$HERE/package.json" "$BROWSER_MODULES/installed.json"
 fi
 [ "${1:-}" != --install-browser ] || exit 0

@@ -72,11 +72,11 @@ fi
 [ "$CLUSTER" != --install-slixmpp ] || exit 0
 
 if [ "${TOKENS:-yes}" != no ] && ! cmp -s "$HERE/package.json" "$MODULES/installed.json"; then
-	command -v npm >/dev/null || fail "node and npm are needed (Debian: apt-get install nodejs npm)"
+	command -v npm >/dev/null || fail "Node.js and npm are required; see CONTRIBUTING.md"
 	rm -rf "$MODULES"
 	mkdir -p "$MODULES"
 	cp "$HERE/package.json" "$MODULES/"
-	npm install --prefix "$MODULES" --no-package-lock --no-audit --no-fund --loglevel error || fail "xmpp.js cannot be installed"
+	npm install --prefix "$MODULES" --engine-strict --no-package-lock --no-audit --no-fund --loglevel error || fail "xmpp.js cannot be installed"
 	cp "$HERE/package.json" "$MODULES/installed.json"
 fi
 
@@ -104,7 +104,7 @@ fi
 if [ "${TOKENS:-yes}" != no ]; then
 	CA=$(PYTHONPATH=$HERE "$VENV/bin/python" -c 'import sys; from cluster import Cluster; print(Cluster(sys.argv[1], sys.argv[2]).ca)' "$CLUSTER" "$ROOT")
 	NODE_EXTRA_CA_CERTS=$CA INTEROP_MODULES=$MODULES node "$HERE/tokens.mjs" "$CLUSTER" || status=1
-	NODE_EXTRA_CA_CERTS=$CA INTEROP_MODULES=$MODULES node --no-warnings --experimental-websocket "$HERE/web.mjs" "$CLUSTER" || status=1
+	NODE_EXTRA_CA_CERTS=$CA INTEROP_MODULES=$MODULES node --no-warnings "$HERE/web.mjs" "$CLUSTER" || status=1
 fi
 if [ "${ARCHIVE:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/archive.py" "$CLUSTER" || status=1

@@ -1,7 +1,7 @@
 // Foreign clients as in a browser: they find the addresses by host-meta and log in, xmpp.js over WebSocket and Strophe.js over
 // BOSH. After kill -9 of their node the stream of the first goes on at another one, and the second logs in there again.
 //
-//     node --experimental-websocket web.mjs run/cluster.json
+//     node web.mjs run/cluster.json
 //
 // The packages are looked for in INTEROP_MODULES; the cluster's CA must be in NODE_EXTRA_CA_CERTS.
 

@@ -3,3 +3,4 @@
 import { loadPage } from './render.mjs';
 
 loadPage();
+document.getElementById('chat').hidden = false; // as after a login; a hidden element cannot take the focus

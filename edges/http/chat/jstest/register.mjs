@@ -1,3 +1,5 @@
-import { register } from 'node:module';
+import { registerHooks } from 'node:module';
 
-register('./loader.mjs', import.meta.url);
+import { load, resolve } from './loader.mjs';
+
+registerHooks({ load, resolve });

@@ -9,7 +9,7 @@ if ! cmp -s package.json "$TOOLS/installed.json"; then
 	rm -rf "$TOOLS"
 	mkdir -p "$TOOLS"
 	cp package.json "$TOOLS/"
-	(cd -P "$TOOLS" && npm install --include dev --no-package-lock --no-audit --no-fund --loglevel error)
+	(cd -P "$TOOLS" && npm install --include dev --engine-strict --no-package-lock --no-audit --no-fund --loglevel error)
 	cp package.json "$TOOLS/installed.json"
 fi
 [ "${1:-}" != --install ] || exit 0

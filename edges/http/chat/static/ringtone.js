@@ -11,7 +11,7 @@ const melodies = {
 };
 
 /**
- * @param {keyof melodies} name
+ * @param {keyof typeof melodies} name
  * @param {string} [device] the ID of an output device. If it is missing or gets unplugged, the default device plays.
  * @returns {() => void} stops the tone
  */
