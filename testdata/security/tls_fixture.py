@@ -68,7 +68,8 @@ class Authority:
         self.dir, self.pem, self.config = folder, folder / "ca.pem", folder / "ca.conf"
         self.config.write_text(CA_CONFIG.format(dir=folder))
         (folder / "index.txt").touch()
-        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=Test CA", "-days", "90", "-keyout", folder / "ca.key", "-out", self.pem)
+        run("openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=Test CA", "-days", "90", "-keyout", folder / "ca.key", "-out", self.pem,
+            "-addext", "keyUsage=critical,keyCertSign,cRLSign")  # Python rejects a CA without it
 
     def issue(self, name: str, cert: Path, key: Path) -> None:
         request = self.dir / "request.pem"
