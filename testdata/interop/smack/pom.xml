@@ -5,6 +5,7 @@
 	<version>1</version>
 	<properties>
 		<smack>4.5.0-beta5</smack>
+		<maven.compiler.release>25</maven.compiler.release>
 		<project.build.sourceEncoding>UTF-8</project.build.sourceEncoding>
 	</properties>
 	<dependencies>

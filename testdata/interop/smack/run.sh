@@ -2,11 +2,12 @@
 # Smack's own integration tests on a cluster: smack/run.sh run/cluster.json. What is not run stands in exceptions.txt.
 # TESTS=PubSubIntegrationTest runs only the named classes or methods, comma-separated.
 #
-# Java and Maven come from Debian's packages when they are missing and we are root. Smack is kept under .cache/.
+# Needs Java and Maven. Smack is kept under .cache/.
 set -euo pipefail
 
 HERE=$(cd "$(dirname "$0")" && pwd)
 CACHE=$(cd "$HERE/../../.." && pwd)/.cache/interop-smack
+RELEASE=$(sed -n 's/.*<maven.compiler.release>\([0-9]*\)<.*/\1/p' "$HERE/pom.xml")
 CLUSTER=$1
 WORK=$(mktemp -d /tmp/smack.XXXXXX)
 LOG=$WORK/log
@@ -19,8 +20,7 @@ fail() {
 }
 
 if ! command -v javac >/dev/null || ! command -v mvn >/dev/null; then
-	. "$HERE/../../packages.sh"
-	packages default-jdk-headless maven
+	fail "a JDK and Maven are required; see CONTRIBUTING.md"
 fi
 if ! cmp -s "$HERE/pom.xml" "$CACHE/pom.xml"; then
 	rm -rf "$CACHE"
@@ -48,7 +48,7 @@ PY
 read -r admin password domain ca https ports <<<"$arguments"
 # Over TCP there are two clients. The modular one is left out: it may forget to open its stream after STARTTLS.
 # shellcheck disable=SC2086 # several ports
-java -Dtests="${TESTS:-}" -Djava.io.tmpdir="$WORK" -cp "$CACHE/jars/*" -Dsinttest.adminAccountUsername="$admin" -Dsinttest.adminAccountPassword="$password" \
+java --source "$RELEASE" -Dtests="${TESTS:-}" -Djava.io.tmpdir="$WORK" -cp "$CACHE/jars/*" -Dsinttest.adminAccountUsername="$admin" -Dsinttest.adminAccountPassword="$password" \
 	-Dsinttest.securityMode=required -Dsinttest.replyTimeout="${REPLY:-20000}" -Dsinttest.enabledConnections=tcp,modular-websocket-okhttp,modular-websocket-java11 \
 	"$HERE/Smack.java" "$domain" "$ca" "$HERE/exceptions.txt" "$LOG" "wss://$domain:$https/xmpp-websocket" $ports 2>"$LOG.err" || {
 	grep -v SLF4J "$LOG.err" | tail -20 >&2
