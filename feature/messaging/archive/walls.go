@@ -56,13 +56,16 @@ func separatedFromAuthor(r *router.Router, walls router.Walls, reader jid.JID, n
 // earliest holder comes first.
 func possibleAuthors(r fsm.Reader, m *message.Message) []string {
 	from, until := m.Time.Add(-clockSkew), m.Time.Add(clockSkew+time.Nanosecond) // until is exclusive
+	holder, held := user.Get(r, m.From)
+	createdLater := held && !holder.Created.Before(until)
+
 	names := []string{compliance.PresentName(r, m.From, from)}
 	for {
 		left, ok := compliance.LastRenamed(r, m.From, until)
 		if !ok || !left.After(from) {
 			return names
 		}
-		if next := compliance.PresentName(r, m.From, left); next != m.From || !user.LeftByRename(r, next) {
+		if next := compliance.PresentName(r, m.From, left); next != m.From || !user.LeftByRename(r, next) && !createdLater {
 			names = append(names, next)
 		}
 		until = left
