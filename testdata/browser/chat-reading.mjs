@@ -190,7 +190,7 @@ try {
       await page.type("#text", "Typed text");
       await tab.click("[data-do=settings]");
       await tab.click("[data-do=log-out]");
-      await tab.shows("has not been sent");
+      await tab.shows("has not been sent", "dialog[open]");
       await tab.click("[data-do=log-out-now]");
       await page.waitForSelector("#name");
     },

@@ -19,6 +19,8 @@ type upload struct {
 	url, content string
 	version      int  // the first that has it
 	optional     bool // a recovery or a restore may have lost it
+	sent         time.Time
+	expired      bool // it has been older than archive.max_age
 }
 
 // request sends an HTTPS request to a ready node, whatever host the URL names.
@@ -63,8 +65,9 @@ func (w *world) upload(args []string) bool {
 	for _, h := range put.All("header") {
 		header.Set(h.Attr("name"), h.Value())
 	}
+	sent := time.Now()
 	if _, _, err := w.request(c, http.MethodPut, put.Attr("url"), content, header); err == nil {
-		w.uploads = append(w.uploads, &upload{owner: d.account, cluster: c, url: reply.Child("slot", "get").Attr("url"), content: content, version: len(w.versions)})
+		w.uploads = append(w.uploads, &upload{owner: d.account, cluster: c, url: reply.Child("slot", "get").Attr("url"), content: content, version: len(w.versions), sent: sent})
 		w.change(func() error { return nil }, func(facts) {}) // gives it a version
 	}
 	return true
@@ -91,7 +94,7 @@ func (w *world) retractFile(args []string) bool {
 	return response != nil && response.StatusCode == http.StatusNotFound
 }
 
-// checkFiles checks that a file can be downloaded until its owner is purged.
+// checkFiles checks that a file can be downloaded until it expires or its owner is purged.
 func (w *world) checkFiles(report reporter) {
 	for _, u := range w.uploads {
 		w.count("downloads")
@@ -99,7 +102,7 @@ func (w *world) checkFiles(report reporter) {
 		deleted := w.facts().name(u.owner) == ""
 		purged := deleted && !w.facts().has(fact{kind: deletedFact, to: u.owner.number})
 		switch {
-		case err == nil && content != u.content, err != nil && !purged && !u.optional:
+		case err == nil && content != u.content, err != nil && !purged && !u.optional && !u.expired:
 			report("loss.file", "%s of %v has %q: %v", u.url, u.owner, content, err)
 		case err == nil && purged && !u.owner.moved:
 			report("revoked.file", "%s can be downloaded after the purge of %v", u.url, u.owner)

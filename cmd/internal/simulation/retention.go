@@ -28,7 +28,7 @@ func (w *world) hold(args []string) bool {
 	}, func(f facts) { f.put(held, args[1]) })
 }
 
-// expireTokens marks the tokens that retention may delete by the true time.
+// expireTokens marks the tokens and files that retention may delete by the true time.
 func (w *world) expireTokens() {
 	for _, v := range w.inForce() {
 		archive, record := v.period("archive.max_age"), v.period("compliance.retention")
@@ -36,6 +36,10 @@ func (w *world) expireTokens() {
 			age := time.Since(t.sent) + time.Second + w.smallSkew
 			t.archiveExpired = t.archiveExpired || archive > 0 && age >= archive
 			t.recordExpired = t.recordExpired || record > 0 && age >= record && !v.holds(t.from) && !v.holds(w.addressee(t))
+		}
+		for _, u := range w.uploads {
+			age := time.Since(u.sent) + time.Second + w.smallSkew
+			u.expired = u.expired || u.cluster == w.main && archive > 0 && age >= archive
 		}
 	}
 }
