@@ -157,7 +157,7 @@ func (st *stream) handleLive(item *xmltok.Item) {
 	s := st.sess.Load()
 	switch {
 	case item.Space == stanza.NSClient && isStanza(item.Local):
-		st.paceStanza()
+		st.paceStanza(s, item)
 		st.handleStanza(s, item)
 	case item.Space == stanza.NSSM:
 		st.manage(s, item)

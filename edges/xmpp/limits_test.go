@@ -221,6 +221,34 @@ func TestThrottle(t *testing.T) {
 	}
 }
 
+// TestAnswersToPushesAreFree: only as many results as the account has sent pushes escape the rate limits.
+func TestAnswersToPushesAreFree(t *testing.T) {
+	const answers = 100
+	for _, pushes := range []int{answers, 0} {
+		t.Run(fmt.Sprint(pushes), func(t *testing.T) {
+			timed(t, func(t *testing.T) {
+				f := start(t, "c2s.stanza_burst", "10", "c2s.stanza_rate", "50", "c2s.byte_burst", "4096", "c2s.byte_rate", "1024")
+				c, to := f.online("alice", "desk"), jid.MustParse("alice@example.com/desk")
+				for range pushes {
+					push := stanza.WithInner(stanza.KindIQ, stanza.TypeSet, "push", to.Bare(), to, []byte("<query xmlns='jabber:iq:roster'/>"))
+					if err := f.router.session(to.String()).sink.Deliver(push); err != nil {
+						t.Fatal(err)
+					}
+				}
+
+				before := f.srv.Figures().Throttled
+				for n := range answers {
+					c.send(`<iq type='result' id='push-0123456789ABCDEFGHIJKLMNOP' to='alice@example.com'/>`)
+					f.until("the answer is read", func() bool { return len(f.router.packets()) > n })
+				}
+				if throttled := f.srv.Figures().Throttled > before; throttled != (pushes == 0) {
+					t.Errorf("throttled: %v", throttled)
+				}
+			})
+		})
+	}
+}
+
 func TestByteRate(t *testing.T) {
 	timed(t, func(t *testing.T) {
 		f := start(t, "c2s.byte_rate", "100000", "c2s.byte_burst", "4096")

@@ -33,6 +33,8 @@ type session struct {
 
 	iqWatch atomic.Pointer[requestWatch] // nil: its client is not Cisco Jabber
 
+	pushes atomic.Int64 // roster and blocklist pushes whose answers are still free of the rate limits
+
 	input sync.Mutex // held while a stanza of the client is handed to the router
 
 	confirming sync.Mutex // held from taking an acknowledgement until the router has it; before mu
@@ -131,6 +133,9 @@ func (s *session) take(p *stanza.Packet) error {
 		return fault.New(fault.Overloaded, "xmpp.deliver", s.full.String(), "the session's outbound queue overflowed because the client is not reading")
 	}
 	s.iqWatch.Load().delivered(p)
+	if p.Kind == stanza.KindIQ && p.Type == stanza.TypeSet && p.From == s.user {
+		s.pushes.Add(1)
+	}
 	if s.resumable() {
 		s.sm.arrivals.add(p)
 	}

@@ -6,13 +6,19 @@ import (
 	"golang.org/x/time/rate"
 
 	"muster/fsm/config"
+	"muster/router/stanza"
+	"muster/router/xmltok"
 )
+
+// answerBytes is what a client's answer to a push takes on the wire, with its TLS record.
+const answerBytes = 160
 
 // throttle holds a client to its rates: what is too much is not read yet.
 type throttle struct {
 	bytes   *rate.Limiter
 	stanzas *rate.Limiter
 	counted uint64 // bytes from the wire so far
+	refund  uint64 // bytes of answers to pushes that were counted
 }
 
 func newThrottle(live *config.Live, counted uint64) *throttle {
@@ -29,18 +35,33 @@ func (st *stream) pace(now time.Time) {
 	if t == nil {
 		return
 	}
+
 	in := st.wire.in.Load()
+	t.counted += min(in-t.counted, t.refund)
+	t.refund = 0
 	if n := min(in-t.counted, uint64(st.run.srv.o.Live.Int(setByteBurst))); n > 0 { // the rest counts next time
 		t.counted += n
 		st.waitFor(t.bytes, int(n), now, setByteRate, setByteBurst)
 	}
 }
 
-// paceStanza counts a stanza and waits until it was due.
-func (st *stream) paceStanza() {
-	if t := st.throttle; t != nil {
+// paceStanza counts a stanza and waits until it was due. The answers to pushes are free: a large group in the roster
+// causes thousands, and the user's messages would wait behind them.
+func (st *stream) paceStanza(s *session, item *xmltok.Item) {
+	switch t := st.throttle; {
+	case t == nil:
+	case s.pushes.Load() > 0 && s.answersAccount(item):
+		s.pushes.Add(-1)
+		t.refund += answerBytes
+	default:
 		st.waitFor(t.stanzas, 1, time.Now(), setStanzaRate, setStanzaBurst)
 	}
+}
+
+// answersAccount reports whether a stanza is an IQ result for the user's own account.
+func (s *session) answersAccount(item *xmltok.Item) bool {
+	to := item.Attr("to")
+	return item.Local == "iq" && item.Attr("type") == stanza.TypeResult && (to == "" || to == s.user.String())
 }
 
 func (st *stream) waitFor(l *rate.Limiter, n int, now time.Time, perSecond, burst *config.IntSetting) {
