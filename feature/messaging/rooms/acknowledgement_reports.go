@@ -157,6 +157,13 @@ func (r *room) listMissing(c *router.Ctx, iq *stanza.Packet, who access, q acks.
 	}
 
 	control, messages := c.State(), c.Messages()
+	nameOf := func(account jid.JID) string {
+		if r.f.isRemote(iq.From) { // as in the member list
+			return ""
+		}
+		return state.DisplayName(control, account.String())
+	}
+
 	c.Async(func(context.Context) error {
 		listed := 0
 		acks.EachReader(messages, q.ID, after, func(reader acks.Reader) bool {
@@ -165,7 +172,7 @@ func (r *room) listMissing(c *router.Ctx, iq *stanza.Packet, who access, q acks.
 			}
 
 			if account, exists := accountOf(control, q, reader); exists && !r.f.r.Separated(iq.From, account) {
-				b.Leaf("user", "", "jid", account.String(), "name", state.DisplayName(control, account.String()))
+				b.Leaf("user", "", "jid", account.String(), "name", nameOf(account))
 			}
 			listed++
 			if listed == missingPage {

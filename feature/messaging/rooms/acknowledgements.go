@@ -102,21 +102,26 @@ func withClientIDs(earlier []string, p *stanza.Packet) []string {
 	return all
 }
 
-// readers returns those of some people who can read an author's message: no disabled user, bot or user behind a wall.
+// readers returns those of some people who can read an author's message.
 func (r *room) readers(c *router.Ctx, author jid.JID, people map[string]bool) (all []acks.Reader) {
 	for name := range people { // order: independent rows
 		who := jid.MustParse(name)
-		if r.f.r.Separated(author, who) {
+		if !r.f.canRead(author, who) {
 			continue
 		}
 
 		if present := r.users[who]; len(present) > 0 {
 			all = append(all, acks.Reader{Occupant: present[0].id, JID: name})
-		} else if !r.f.r.IsLocal(who) || isActivePerson(c.State(), name) {
+		} else {
 			all = append(all, acks.Reader{Occupant: r.occupantID(c, who), JID: name})
 		}
 	}
 	return all
+}
+
+// canRead excludes disabled users, bots and the users whom an ethical wall separates from an author.
+func (f *Feature) canRead(author, who jid.JID) bool {
+	return !f.r.Separated(author, who) && (!f.r.IsLocal(who) || isActivePerson(f.r.State(), who.String()))
 }
 
 func isActivePerson(r fsm.Reader, name string) bool {
@@ -146,47 +151,70 @@ func (f *Feature) acknowledge(c *router.Ctx, iq *stanza.Packet, room jid.JID, id
 		return
 	}
 
-	reader := iq.From.Bare()
-	occupant := occupantID(c.State(), room, reader)
-	q, known := acks.Get(c.Messages(), room.String(), id)
-	if !known {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ItemNotFound, "this request for acknowledgement has ended, or has not reached your node yet")))
-		return
-	}
-	author := authorOf(c.State(), q)
-	if f.r.Separated(reader, author) {
-		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, router.WallText)))
-		return
+	var notice []byte
+	write := func(ctx context.Context) (err error) {
+		select { // a crowd waits here, and not in the log's queue, where chat would wait behind it
+		case f.acknowledging <- struct{}{}:
+			defer func() { <-f.acknowledging }()
+		case <-ctx.Done():
+			return fault.New(fault.Unavailable, "room.acknowledge", "", "the server is busy with other acknowledgements; try again")
+		}
+
+		notice, err = f.writeAcknowledgement(ctx, iq.From, room, id)
+		return err
 	}
 
-	notice := stanza.NewBuilder("").Leaf("acknowledged", nsAcknowledge, "id", id, "message", q.Message).Bytes()
-	var record *log.Entry
-	if f.recorder.Covers(room, reader, author) {
-		p := stanza.WithInner(stanza.KindMessage, "", "", iq.From, room, notice)
-		rec := compliance.Record{Type: compliance.Acknowledgement, From: iq.From.String(), To: room.String(), Room: room.String(), RealTo: author.String(), XML: p.AppendTo(nil)}
-		record = compliance.EventEntry(c.State(), rec, []byte(id+" "+occupant))
-	}
-
-	entry := acks.AcknowledgeEntry(room.String(), id, occupant, record)
-	c.Async(func(ctx context.Context) error { return f.writeAcknowledgement(ctx, entry) }, func(c *router.Ctx, err error) {
+	// Work that holds a session's input is urgent, so a crowd's would start ahead of chat. It would also delay the
+	// reader's own messages.
+	aside(c).Async(write, func(c *router.Ctx, err error) {
 		if err != nil {
 			c.ReplyFault(iq, err)
 			return
 		}
 		c.Reply(iq.Result(nil))
-		f.r.RoutePacket(stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", room, reader, notice))
+		f.r.RoutePacket(stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", room, iq.From.Bare(), notice))
 	})
 }
 
-// writeAcknowledgement keeps a crowd's acknowledgements out of the log's queue, where chat messages would wait behind them.
-func (f *Feature) writeAcknowledgement(ctx context.Context, entry *log.Entry) error {
-	select {
-	case f.acknowledging <- struct{}{}:
-		defer func() { <-f.acknowledging }()
-		return capture.Write(ctx, f.r, entry)
-	case <-ctx.Done():
-		return fault.New(fault.Unavailable, "room.acknowledge", "", "the server is busy with other acknowledgements; try again")
+// writeAcknowledgement returns the notice for the reader's clients. Faults: NotFound, Forbidden, Conflict.
+func (f *Feature) writeAcknowledgement(ctx context.Context, client, room jid.JID, id string) (notice []byte, _ error) {
+	q, err := f.awaitRequest(ctx, room, id)
+	if err != nil {
+		return nil, err
 	}
+
+	control, reader := f.r.State(), client.Bare()
+	author, occupant := authorOf(control, q), occupantID(control, room, reader)
+	if f.r.Separated(reader, author) {
+		return nil, fault.New(fault.Forbidden, "room.acknowledge", "", router.WallText)
+	}
+
+	notice = stanza.NewBuilder("").Leaf("acknowledged", nsAcknowledge, "id", id, "message", q.Message).Bytes()
+	var record *log.Entry
+	if f.recorder.Covers(room, reader, author) {
+		p := stanza.WithInner(stanza.KindMessage, "", "", client, room, notice)
+		rec := compliance.Record{Type: compliance.Acknowledgement, From: client.String(), To: room.String(), Room: room.String(), RealTo: author.String(), XML: p.AppendTo(nil)}
+		record = compliance.EventEntry(control, rec, []byte(id+" "+occupant))
+	}
+	return notice, capture.Write(ctx, f.r, acks.AcknowledgeEntry(room.String(), id, occupant, record))
+}
+
+// awaitRequest also finds a request whose message the room has delivered before this node has applied it.
+func (f *Feature) awaitRequest(ctx context.Context, room jid.JID, id string) (acks.Request, error) {
+	if q, known := acks.Get(f.r.Messages(), room.String(), id); known {
+		return q, nil
+	}
+
+	// An empty entry brings this node's message log up to date.
+	if err := capture.Write(ctx, f.r, message.TakenEntry(nil, nil)); err != nil {
+		return acks.Request{}, err
+	}
+
+	q, known := acks.Get(f.r.Messages(), room.String(), id)
+	if !known {
+		return q, fault.New(fault.NotFound, "room.acknowledge", "", "this request for acknowledgement has ended")
+	}
+	return q, nil
 }
 
 // authorOf returns the present JID of a request's author.

@@ -1,18 +1,20 @@
-package scenarios_test
+package node
 
 import (
 	"context"
 	"fmt"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"muster/cmd/internal/modules"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -24,22 +26,52 @@ func (f sinkFunc) Deliver(p *stanza.Packet) error   { f(p); return nil }
 func (sinkFunc) End(stanza.StreamCondition, string) {}
 
 // BenchmarkAnnouncement posts to a room whose members are all online and acknowledge at once, while two other users chat.
-// It measures three nodes in one process, without XML, TLS and disks.
+// It measures three nodes with their logs and stores in one process, without the clients' connections.
 func BenchmarkAnnouncement(b *testing.B) {
 	for _, members := range []int{1000, 10000} {
 		b.Run(fmt.Sprint("members=", members), func(b *testing.B) { benchAnnouncement(b, members) })
 	}
 }
 
-func benchAnnouncement(b *testing.B, members int) {
-	w := newCluster(b, 3)
-	defer w.close()
-	w.must(config.SetEntry("rooms.max_occupants", "10000", 0))
-	w.must(config.SetEntry("rooms.presence_threshold", "100", 0)) // shortens the joins
-	w.must(config.SetEntry("compliance.enabled", "true", 0))
-	if _, err := (keeper{w}).Propose(b.Context(), cluster.MessageVersionEntry(log.NewestVersion)); err != nil {
-		b.Fatal(err)
+// threeNodes starts a cluster with all features on real disks.
+func threeNodes(b *testing.B) []peerNode {
+	first, ca := nodetest.NewCluster(b)
+	all := []peerNode{startPeerNode(b, first, nil, nodetest.Address(b))}
+	for _, name := range []string{"n2", "n3"} {
+		entry, token := all[0].keeper.NewToken(time.Hour)
+		all[0].check(all[0].router.Propose(b.Context(), entry))
+
+		c := nodetest.Config(b, name, nodetest.Domain, ca)
+		nodetest.Join(b, c, cluster.Nodes(all[0].machine)[0].ClusterAddr, token)
+		options := Options{Config: c, Logger: nodetest.Logger(), Features: modules.Features("test")}
+		all = append(all, peerNode{nodetest.StartReady(b, Open, options), b})
 	}
+
+	all[0].await("three voters", func() bool { return len(all[0].Messages().Status().Voters) == len(all) })
+	return all
+}
+
+// awaitIdle waits until the process uses less than a fifth of a core.
+func awaitIdle() {
+	for range 120 {
+		before := cpuTime()
+		time.Sleep(time.Second)
+		if cpuTime()-before < time.Second/5 {
+			return
+		}
+	}
+}
+
+func benchAnnouncement(b *testing.B, members int) {
+	nodetest.Real(b, "it measures disks and real time")
+	const nsAck, newsRoom = "urn:muster:acknowledge:0", "news@conference." + nodetest.Domain
+	at := func(name string) string { return name + "@" + nodetest.Domain }
+
+	nodes := threeNodes(b)
+	w := nodes[0]
+	w.check(w.router.Propose(b.Context(),
+		config.SetEntry("rooms.presence_threshold", "100", 0), // shortens the joins
+		config.SetEntry("compliance.enabled", "true", 0)))
 
 	send := func(s *router.Session, format string, args ...any) {
 		p, err := stanza.ParsePacket(fmt.Appendf(nil, format, args...))
@@ -52,7 +84,7 @@ func benchAnnouncement(b *testing.B, members int) {
 		}
 	}
 	bind := func(i int, sink sinkFunc) *router.Session {
-		s, err := w.nodes[uint32(1+i%3)].router.Bind(context.Background(), router.BindRequest{User: jid.MustParse(at(fmt.Sprint("u", i))), Resource: "r", Sink: sink})
+		s, err := nodes[i%len(nodes)].router.Bind(context.Background(), router.BindRequest{User: jid.MustParse(at(fmt.Sprint("u", i))), Resource: "r", Sink: sink})
 		if err != nil {
 			b.Fatal(err)
 		}
@@ -67,10 +99,13 @@ func benchAnnouncement(b *testing.B, members int) {
 		n.Store(0)
 	}
 
-	var names []string
+	var locals, names []string
 	for i := range members + 2 {
-		w.addUser(fmt.Sprint("u", i), false)
-		names = append(names, at(fmt.Sprint("u", i)))
+		locals = append(locals, fmt.Sprint("u", i))
+		names = append(names, at(locals[i]))
+	}
+	for chunk := range slices.Chunk(locals, 500) {
+		w.create(chunk...)
 	}
 	for _, err := range []error{
 		w.call("room.create", map[string]any{"room": newsRoom, "owner": names[0], "announcements": true}, nil),
@@ -115,25 +150,30 @@ func benchAnnouncement(b *testing.B, members int) {
 		}
 	}
 
-	writer := bind(members, func(*stanza.Packet) {})
+	writer := bind(members, func(p *stanza.Packet) {
+		if p.Type == stanza.TypeError {
+			b.Errorf("a chat message bounced: %s", p.AppendTo(nil))
+		}
+	})
 	listener := bind(members+1, func(p *stanza.Packet) {
 		if p.Type == stanza.TypeChat {
 			chatted.Add(1)
 		}
 	})
-	time.Sleep(2 * time.Second)
+	awaitIdle() // the members get their bookmarks
 
-	var reach, all, delay time.Duration
+	var reach, all, delay, delayCPU time.Duration
 	before := cpuTime()
 	for n := 0; b.Loop(); n++ {
 		var done atomic.Bool
 		var chat sync.WaitGroup
 		chat.Go(func() {
 			for i := 0; !done.Load(); i++ {
-				start := time.Now()
+				start, spent := time.Now(), cpuTime()
 				send(writer, "<message type='chat' id='c%d-%d' to='%s'><body>hi</body></message>", n, i, listener.JID())
 				await(&chatted, 1)
 				delay = max(delay, time.Since(start))
+				delayCPU = max(delayCPU, cpuTime()-spent)
 				time.Sleep(20 * time.Millisecond)
 			}
 		})
@@ -152,6 +192,7 @@ func benchAnnouncement(b *testing.B, members int) {
 	b.ReportMetric(float64(all.Milliseconds()), "max-ms-to-last-ack")
 	b.ReportMetric(float64(repeated.Load()), "repeated-acks")
 	b.ReportMetric(float64(delay.Milliseconds()), "max-ms-other-chat")
+	b.ReportMetric(float64(delayCPU.Milliseconds()), "max-cpu-ms-during-other-chat") // depends less on the machine's load
 	b.ReportMetric(float64((cpuTime()-before).Microseconds())/float64(b.N*members), "cpu-µs/member")
 }
 
