@@ -37,24 +37,22 @@ func (f *Feature) watchFollowers(reg *router.Registry) {
 
 // watchedOnlyIn returns the members whose presence one state of a group gives, and another does not.
 func watchedOnlyIn(view, other company.View) []string {
-	if view.Access != company.NamesAndPresence {
+	if !view.GivesPresence() {
 		return nil
 	}
 
 	return slices.DeleteFunc(slices.Clone(view.Members), func(member string) bool {
 		_, inOther := slices.BinarySearch(other.Members, member)
-		return inOther && other.Access == company.NamesAndPresence
+		return inOther && other.GivesPresence()
 	})
 }
 
-// followedBy returns the members of followed groups as the user's clients know them.
+// followedBy returns the members of followed groups whom the user's clients watch.
 func (f *Feature) followedBy(c *router.Ctx) *following.Contacts {
 	return router.Value(c.Actor, followedKey{}, func() *following.Contacts {
-		all := following.ContactsOf(c.Router(), c.User())
-		for member, contact := range all { // order: independent
-			if contact.Presence {
-				f.audience.expect(member, c.User(), true)
-			}
+		all := following.WatchedBy(c.Router(), c.User())
+		for member := range all { // order: independent
+			f.audience.expect(member, c.User(), true)
 		}
 		return &all
 	})
@@ -72,7 +70,7 @@ func (f *Feature) watchesAsFollower(c *router.Ctx, subject jid.JID) bool {
 
 func (f *Feature) followedChanged(c *router.Ctx) {
 	known := f.followedBy(c)
-	before, now := *known, following.ContactsOf(c.Router(), c.User())
+	before, now := *known, following.WatchedBy(c.Router(), c.User())
 	*known = now
 
 	for _, member := range before.Changed(now) {

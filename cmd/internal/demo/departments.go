@@ -13,7 +13,7 @@ import (
 const nsAcknowledge = "urn:muster:acknowledge:0"
 
 // visibleGroups is the value of search.groups: each team is a department with a user group.
-const visibleGroups = "@rosters, Development, Operations, Product, Support"
+const visibleGroups = "Development, Operations, Product, Support"
 
 // titles are the job titles, by team.
 var titles = map[string]string{

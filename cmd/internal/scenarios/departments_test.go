@@ -7,6 +7,12 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	groups "muster/feature/identity/groups/state"
+	compliance "muster/feature/records/state"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/router/stanza"
 )
 
 const (
@@ -109,6 +115,26 @@ func TestFindDepartment(t *testing.T) {
 	})
 }
 
+func TestLocalRosterGroupIsHiddenByDefault(t *testing.T) {
+	inHospital(t, func(h hospital) {
+		h.steps("do usergroup.add group=Council users=bob@example.com", "do usergroup.set group=Council rosters=true")
+		h.want(h.search("alice", "council"), `!<group `)
+		h.steps("set search.groups @contacts, Coun*")
+		h.want(h.search("alice", "council"), `<group `)
+	})
+}
+
+func TestHoldDoesNotShowInRosterGroup(t *testing.T) {
+	inHospital(t, func(h hospital) {
+		h.steps("do usergroup.add group=Case17 users=bob@example.com", "set search.groups *")
+		h.want(h.search("alice", "case17"), `<group `)
+
+		h.must(compliance.PlaceEntry("case", "", "test", []string{at("bob")}, "Ward3", groups.LocalID("Case17")))
+		h.want(h.search("bob", "ward3"), `<group `)
+		h.want(h.search("alice", "case17"), `!<group `)
+	})
+}
+
 func TestFollowGroup(t *testing.T) {
 	inHospital(t, func(h hospital) {
 		id := h.groupID()
@@ -147,6 +173,65 @@ func TestFollowingGrantsNoPresence(t *testing.T) {
 	})
 }
 
+// Somebody who is in two followed groups stays when one loses him. Disabled, deleted and re-created users go.
+func TestFollowedMembersChange(t *testing.T) {
+	inHospital(t, func(h hospital) {
+		h.steps("group Ward5 bob dave")
+		h.roster("alice")
+		h.follow("follow", h.groupID())
+		h.follow("follow", groups.PublicID("Ward5"))
+		h.steps("forget", "group Ward3 carol", "wait 1s")
+		h.want(h.got("alice"), `jid='bob@example.com'[^>]*subscription='to'><group>Ward5</group></item>`, `!remove|unavailable`)
+
+		h.steps("disable dave", "wait 1s")
+		h.want(h.got("alice"), `jid='dave@example.com' subscription='remove'`)
+		h.want(h.roster("alice"), `!dave`)
+		h.must(user.UpdateEntry(at("dave"), user.Update{IM: new(true)}))
+		h.steps("wait 1s")
+		h.want(h.got("alice"), `jid='dave@example.com'[^>]*subscription='to'`)
+
+		h.steps("delete carol", "wait 1s")
+		h.want(h.got("alice"), `jid='carol@example.com' subscription='remove'`)
+		h.want(h.roster("alice"), `!carol`, `bob@`)
+	})
+}
+
+func TestFollowLargeGroup(t *testing.T) {
+	inHospital(t, func(h hospital) {
+		var crowd []string
+		resize := func(members int) {
+			for len(crowd) < members-1 { // besides bob
+				name := at(fmt.Sprint("n", len(crowd)))
+				h.must(user.CreateEntry(user.User{Name: name, IM: true}))
+				crowd = append(crowd, name)
+			}
+
+			h.must(groups.Update{ID: "Ward3", Put: groups.Plain(crowd[:members-1]...), Remove: append([]string{at("carol")}, crowd[members-1:]...)}.Entry())
+			h.steps("wait 1s")
+		}
+		id := h.groupID()
+		card := fmt.Sprintf("<iq type='get' id='g' to='search.%s'><group xmlns='%s' id='%s'/></iq>", domain, nsGroups, id)
+		h.roster("alice")
+
+		resize(groups.MaxRosterMembers + 1)
+		h.want(h.send("alice", "%s", card), `oversized='true'`, `!too-large`)
+		h.want(h.follow("follow", id), `jid='n999@example.com'`, `jid='bob@example.com'[^>]*subscription='none'`, `!<presence`)
+		h.send("bob", "<presence><show>away</show></presence>")
+		h.want(h.got("alice"), `!away`)
+
+		resize(groups.MaxRosterMembers)
+		h.want(h.got("alice"), `jid='bob@example.com'[^>]*subscription='to'`, `from='bob@example.com/pad'.*away`)
+		resize(groups.MaxRosterMembers + 2)
+		h.want(h.got("alice"), `jid='n1000@example.com'`, `<presence [^>]*type='unavailable'`)
+		h.send("bob", "<presence><show>xa</show></presence>")
+		h.want(h.got("alice"), `!xa<`)
+
+		resize(groups.MaxFollowedMembers + 1)
+		h.want(h.send("alice", "%s", card), `too-large='true'`)
+		h.want(h.send("dave", "<iq type='set' id='f'><follow xmlns='%s' id='%s'/></iq>", nsGroups, id), `more than 5000 members`)
+	})
+}
+
 func TestFollowingCountsAsContacts(t *testing.T) {
 	inHospital(t, func(h hospital) {
 		h.steps("set roster.max_contacts 1")
@@ -181,6 +266,71 @@ func TestRoomForAnnouncements(t *testing.T) {
 
 		h.steps("group Ward3 carol", "wait 2s", "forget")
 		h.want(h.post("bob", "4", "hello", ""), `type='error'`)
+	})
+}
+
+// An owner who names a group by mistake can take back its access, and learns nothing of the members behind a wall.
+func TestOwnerNamesPosterGroup(t *testing.T) {
+	inHospital(t, func(h hospital) {
+		h.steps("do wall.add-members group=a users=alice@example.com", "do wall.add-members group=b users=carol@example.com", "do wall.set name=w side_a=group:a side_b=group:b")
+		h.steps("do room.create room=" + newsRoom + " owner=alice@example.com announcements=true members_only=true")
+		name := func(values string) {
+			h.want(h.send("alice", "<iq type='set' id='o' to='%s'><query xmlns='%s'><x xmlns='jabber:x:data' type='submit'><field var='{urn:muster:rooms}poster-groups'>%s</field></x></query></iq>",
+				newsRoom, stanza.NSMUCOwner, values), `type='result'`)
+		}
+		members := func() string {
+			return h.send("alice", "<iq type='get' id='m' to='%s'><query xmlns='%s'><item affiliation='member'/></query></iq>", newsRoom, stanza.NSMUCAdmin)
+		}
+		ward := "<value>" + h.groupID() + "</value>"
+
+		name(ward)
+		h.want(members(), `bob@`, `!carol@`)
+		name("")
+		h.want(members(), `!bob@`)
+
+		name(ward)
+		h.steps("do room.add-group room=" + newsRoom + " group=Ward3")
+		name("")
+		h.want(members(), `bob@`)
+	})
+}
+
+func TestMentionOfNamesakesAndWalledGroups(t *testing.T) {
+	inHospital(t, func(h hospital) {
+		h.steps("users erin", "group Lab erin", "set search.groups *")
+		h.must(groups.Update{ID: groups.LocalID("WARD3"), Name: "WARD3", Put: groups.Plain(at("dave"))}.Entry())
+		h.steps("do wall.add-members group=a users=bob@example.com", "do wall.add-members group=b users=erin@example.com", "do wall.set name=w side_a=group:a side_b=group:b")
+		h.openRoom("")
+		h.want(h.post("bob", "1", "@ward3 rounds", ""), "#"+groups.PublicID("Ward3"), "#"+groups.PublicID(groups.LocalID("WARD3")))
+
+		h.steps("do room.add-group room=" + newsRoom + " group=Lab")
+		suggest := fmt.Sprintf("<iq type='get' id='s' to='%s'><groups xmlns='%s' name='la'/></iq>", newsRoom, nsGroups)
+		h.want(h.send("alice", "%s", suggest), `name='Lab'`)
+		h.want(h.send("bob", "%s", suggest), `<groups `, `!Lab`)
+	})
+}
+
+func TestAcknowledgementAheadOfTheLog(t *testing.T) {
+	inHospital(t, func(h hospital) {
+		h.startRecording(true)
+		h.openRoom("")
+		reader, node := "bob", uint32(2)
+		if home, _ := h.router.HomeOf(jid.MustParse(newsRoom)); home.Node == node {
+			reader, node = "carol", 3
+		}
+
+		h.delayMessageLog(node, true)
+		id := h.capture(h.post("alice", "1", "Wash your hands", "<request xmlns='"+nsAck+"'/>"), `<request [^>]*id='([^']+)'`)
+		h.commit.Store(int64(3 * time.Second)) // the node catches up meanwhile, as a real one does for its own commit
+		const acknowledge = "<iq type='set' id='a'><acknowledge xmlns='%s' room='%s' id='%s'/></iq>"
+		h.want(h.send(reader, acknowledge, nsAck, newsRoom, id), `!<iq `)
+		h.want(h.send(reader, "<iq type='get' id='p'><query xmlns='jabber:iq:roster'/></iq>"), `id='p'`, `!id='a'`) // nothing waits behind it
+
+		h.delayMessageLog(node, false)
+		h.steps("wait 7s")
+		h.want(h.got(reader), `<iq [^>]*type='result'`)
+		h.commit.Store(0)
+		h.want(h.send(reader, acknowledge, nsAck, newsRoom, "unknown"), `item-not-found`)
 	})
 }
 

@@ -8,8 +8,10 @@ import (
 	"slices"
 
 	roster "muster/feature/contacts/roster/state"
+	"muster/feature/contacts/visible"
 	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
 )
@@ -23,14 +25,23 @@ type Contact struct {
 // Contacts are the members of the groups that one user follows. They are never modified once built.
 type Contacts map[jid.JID]Contact
 
-// ContactsOf returns those whom the user's search would find too: in the same IM domain, and behind no ethical wall.
-// It is quick if the user follows no group.
-func ContactsOf(r *router.Router, who jid.JID) (all Contacts) {
-	for _, v := range groups.FollowedBy(r.State(), who.String()) {
+// ContactsOf returns those whom the user's search would find too. It is quick if the user follows no group.
+func ContactsOf(r *router.Router, who jid.JID) Contacts {
+	return contactsIn(r, who, groups.FollowedBy(r.State(), who.String()))
+}
+
+// WatchedBy is ContactsOf for the groups that give presence.
+func WatchedBy(r *router.Router, who jid.JID) Contacts {
+	views := groups.FollowedBy(r.State(), who.String())
+	return contactsIn(r, who, slices.DeleteFunc(views, func(v groups.View) bool { return !v.GivesPresence() }))
+}
+
+func contactsIn(r *router.Router, who jid.JID, views []groups.View) (all Contacts) {
+	for _, v := range views {
 		name := []string{v.Name}
 		for _, address := range v.Members {
 			member := jid.MustParse(address)
-			if member == who || member.Domain != who.Domain || r.Separated(who, member) {
+			if member == who || !visible.Finds(r, who, member) {
 				continue
 			}
 
@@ -38,7 +49,7 @@ func ContactsOf(r *router.Router, who jid.JID) (all Contacts) {
 				all = make(Contacts, len(v.Members))
 			}
 			known := all[member]
-			all[member] = Contact{union(known.Groups, name), known.Presence || v.Access == groups.NamesAndPresence}
+			all[member] = Contact{union(known.Groups, name), known.Presence || v.GivesPresence()}
 		}
 	}
 	return all
@@ -161,6 +172,16 @@ func Watch(reg *router.Registry, fn func(c *router.Ctx)) {
 	reg.Watch(groups.Followed, func(ch fsm.Change) {
 		for _, follower := range groups.FollowersOf(r.State(), string(ch.Key)) {
 			notify(follower)
+		}
+	})
+	reg.Watch(user.Table, func(ch fsm.Change) {
+		name, before, after, _ := user.DecodeChange(ch)
+		if before == nil || after == nil || before.Live() == after.Live() {
+			return
+		}
+
+		for _, follower := range FollowersOf(r.State(), jid.MustParse(name), groups.NamesOnly) {
+			r.ActiveBackground(follower, fn)
 		}
 	})
 	reg.OnWalls(func(router.Walls) { notifyAll() })

@@ -3,9 +3,9 @@
 // Callers: the roster and presence features add ContactsOf to what they send.
 //
 // Invariants: following changes nobody else's roster; it gives a member's presence only while presence.auto_approve
-// would; it shows no member whom the user's search hides behind an ethical wall.
+// would; it shows no member whom the user's search hides.
 //
-// Scenario tests are in feature/contacts/following/testdata.
+// Scenario tests are in cmd/internal/scenarios/departments_test.go.
 package following
 
 import (
@@ -84,9 +84,9 @@ func (f *Feature) access(id string) groups.Access {
 // updateAccess applies a change of the settings, walls, holds or roles to the followed groups.
 func (f *Feature) updateAccess(ctx context.Context) (more bool, err error) {
 	for _, key := range fsm.Keys(f.r.State(), groups.Followed, nil) {
-		id := string(key)
-		if due := f.access(id); due != groups.AccessTo(f.r.State(), id) {
-			if err := f.r.Propose(ctx, state.AccessEntry(id, due)); err != nil {
+		view, followed := groups.ViewOf(f.r.State(), string(key))
+		if due := f.access(view.ID); followed && due != view.Access {
+			if err := f.r.Propose(ctx, state.AccessEntry(view.ID, due)); err != nil {
 				return false, err
 			}
 		}

@@ -40,7 +40,8 @@ func detailsOf(r fsm.Reader, who jid.JID, withLDAP bool) (d details.Details, sea
 	return d, " " + strings.Join(words, " ") + " "
 }
 
-// detailWords splits a folded text. Adjacent parts of a phone number become one word of digits.
+// detailWords splits a folded text. Adjacent parts of a phone number become one word of digits. A short number after a
+// word, as in "Ward 3", begins no phone number.
 func detailWords(text string) (words []string) {
 	inNumber := false
 	for _, word := range namematch.Words(strings.ReplaceAll(text, "(0)", " ")) {
@@ -52,7 +53,8 @@ func detailWords(text string) (words []string) {
 		case inNumber:
 			words[len(words)-1] += digits
 		default:
-			words, inNumber = append(words, digits), true
+			isLabel := len(words) > 0 && word == digits && len(digits) < minNumberPart
+			words, inNumber = append(words, digits), !isLabel
 		}
 	}
 	return words

@@ -61,6 +61,8 @@ func TestDetails(t *testing.T) {
 		"+491712345678":      "ben",
 		"77":                 "ben",
 		"nurse 77":           "ben",
+		"ward 1 555-1201":    "anna",
+		"anna +49 30 555":    "anna",
 		"55":                 "",
 		"nurse schmidt":      "",
 		"+-":                 "",

@@ -128,7 +128,8 @@ func (f *Feature) handleGroup(c *router.Ctx, iq *stanza.Packet) {
 		members, more := f.membersOf(g, iq.From)
 		f.sortByAvailability(members, iq.From)
 
-		b := stanza.NewBuilder("").Open("group", visible.NS, "id", g.PublicID, "name", g.Name, "oversized", visible.Flag(more))
+		b := stanza.NewBuilder("").Open("group", visible.NS, "id", g.PublicID, "name", g.Name, "oversized", visible.Flag(more),
+			"too-large", visible.Flag(groups.TooLargeToFollow(f.r.State(), g.ID)))
 		for _, m := range members {
 			b.Leaf("member", "", "jid", m.jid, "name", m.text[person.Name], "title", m.text[person.Title], "department", m.text[person.Department])
 		}

@@ -228,11 +228,12 @@ func BenchmarkSearch(b *testing.B) {
 		a.describe(a.users[before:])
 		b.Run(fmt.Sprintf("%d/build", size), func(b *testing.B) {
 			a.index = index{}
-			before := heapBytes()
+			before, began := heapBytes(), cpuMilliseconds()
 			for b.Loop() {
 				a.index.invalidate()
 				a.index.refresh(a.M) // as the job search-index does when the node starts
 			}
+			b.ReportMetric((cpuMilliseconds()-began)/float64(b.N), "cpu-ms/op")
 			b.ReportMetric((heapBytes()-before)/1e6, "index-MB")
 
 			start := cpuMilliseconds()

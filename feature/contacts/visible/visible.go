@@ -1,8 +1,8 @@
 // Package visible decides which user groups users can find, follow and mention.
 //
 // Callers: user search, following and MUC rooms.
-// Invariant: a group that an ethical wall, a legal hold or a role uses is visible only if an administrator
-// has named it exactly.
+// Invariants: a group that an ethical wall or a role uses is visible only if an administrator has named it exactly. So is
+// one under a legal hold, unless it is a shared roster group: its disappearance would tell its members of the hold.
 package visible
 
 import (
@@ -29,15 +29,15 @@ import (
 // NS is the namespace of the requests about user groups.
 const NS = "urn:muster:groups:0"
 
-// rosterGroups stands for all shared roster groups in search.groups.
-const rosterGroups = "@rosters"
+// contactGroups stands in search.groups for the LDAP groups of the rule for contact groups.
+const contactGroups = "@contacts"
 
 // The settings.
 var (
 	Who = config.Enum("search.who", "everyone", []string{"everyone", "administrators", "nobody"}, config.Cluster,
 		"Who may search for users from a client (XEP-0055). User groups are visible only with everyone.")
-	chosen = config.String("search.groups", rosterGroups, nil, config.Cluster,
-		"User groups that users can find, add to their contacts and mention, separated by commas: @rosters, Ward *, Legal. @rosters stands for the shared roster groups, and * for any text. A group that an ethical wall, legal hold or role uses requires its exact name. Empty: none.").Items(",").Long()
+	chosen = config.String("search.groups", contactGroups, nil, config.Cluster,
+		"User groups that users can find, add to their contacts and mention, separated by commas: @contacts, Ward *, Legal. @contacts stands for the groups of ldap.groups, and * for any text. A group that an ethical wall or role uses requires its exact name, as does one under a legal hold that is no shared roster group. Empty: none.").Items(",").Long()
 )
 
 // Group is a visible group.
@@ -107,9 +107,10 @@ func read(r fsm.Reader) (all []Group) {
 		return nil
 	}
 
-	confidential := confidentialGroups(r)
+	walled, held := walledGroups(r), heldGroups(r)
 	for _, g := range groups.All(r) {
-		if !g.Gone && isChosen(g, names, confidential[g.ID]) {
+		confidential := g.Role != "" || walled[g.ID] || held[g.ID] && !g.Rostered
+		if !g.Gone && isChosen(g, names, confidential) {
 			all = append(all, Group{g, groups.PublicID(g.ID), namematch.Fold(g.Name) + namematch.Spellings(g.Name)})
 		}
 	}
@@ -123,16 +124,24 @@ func isChosen(g groups.Group, names []string, confidential bool) bool {
 	switch {
 	case g.IsWallGroup():
 		return slices.Contains(names, g.ID)
-	case confidential || g.Role != "":
+	case confidential:
 		return slices.ContainsFunc(names, func(name string) bool { return strings.EqualFold(name, g.Name) })
 	}
-	return g.Rostered && slices.Contains(names, rosterGroups) || groups.MatchesName(names, g.Name)
+
+	byRule := g.Rostered && g.Source() == groups.LDAP
+	return byRule && slices.Contains(names, contactGroups) || groups.MatchesName(names, g.Name)
 }
 
-// confidentialGroups returns the IDs of the groups that ethical walls and legal holds use.
-func confidentialGroups(r fsm.Reader) map[string]bool {
+// walledGroups returns the IDs of the groups that ethical walls use.
+func walledGroups(r fsm.Reader) map[string]bool {
 	ids := map[string]bool{}
 	blocking.EachWallGroup(r, func(id, _ string) { ids[id] = true })
+	return ids
+}
+
+// heldGroups returns the IDs of the groups under a legal hold.
+func heldGroups(r fsm.Reader) map[string]bool {
+	ids := map[string]bool{}
 	for _, hold := range compliance.Holds(r) {
 		for _, id := range hold.Groups {
 			ids[id] = true
@@ -143,16 +152,21 @@ func confidentialGroups(r fsm.Reader) map[string]bool {
 
 // EachMemberFor calls fn for the members of a group whom a user's search can find, in order, until it returns false.
 func EachMemberFor(r *router.Router, id string, asker jid.JID, fn func(member jid.JID) bool) {
-	state := r.State()
-	groups.EachMember(state, id, "", func(m groups.Member) bool {
+	groups.EachMember(r.State(), id, "", func(m groups.Member) bool {
 		member := jid.MustParse(m.JID)
-		if m.Restricted || m.Disabled || member.Domain != asker.Domain || r.Separated(asker, member) {
-			return true
-		}
-
-		status, local := user.StatusOf(state, m.JID)
-		return !local || !status.Live() || fn(member)
+		return m.Restricted || m.Disabled || !Finds(r, asker, member) || fn(member)
 	})
+}
+
+// Finds reports whether a user's search can find a local account: it is enabled, in the same IM domain and behind no
+// ethical wall.
+func Finds(r *router.Router, asker, member jid.JID) bool {
+	if member.Domain != asker.Domain || r.Separated(asker, member) {
+		return false
+	}
+
+	status, local := user.StatusOf(r.State(), member.String())
+	return local && status.Live()
 }
 
 // HasMemberFor reports whether EachMemberFor finds anybody. To the user, any other group does not exist.

@@ -1,6 +1,6 @@
 // Package details lets administrators set the job title, department and phone numbers of users for whom LDAP has none.
 //
-// Scenario tests are in feature/contacts/search/testdata.
+// Scenario tests are in cmd/internal/scenarios/departments_test.go.
 package details
 
 import (

@@ -34,7 +34,8 @@ func WithEverybody(p *stanza.Packet) *stanza.Packet {
 	return p.With(stanza.NewBuilder("").Leaf("mention", nsMentions, "mentions", channel).Bytes())
 }
 
-// UserGroupsIn returns the groups whose name follows an @ outside quotes and code. The longest name wins.
+// UserGroupsIn returns the groups whose name follows an @ outside quotes and code. The longest name wins, and
+// stands for all groups that have it.
 func UserGroupsIn(p *stanza.Packet, all func() []visible.Group) (named []visible.Group) {
 	if bytes.IndexByte(p.Inner, '@') < 0 {
 		return nil
@@ -54,7 +55,8 @@ func UserGroupsIn(p *stanza.Packet, all func() []visible.Group) (named []visible
 
 	slices.SortStableFunc(candidates, func(a, b visible.Group) int { return cmp.Compare(len(b.Name), len(a.Name)) })
 	for _, g := range candidates {
-		if namematch.HasWord(text, word(g)) {
+		isNamesake := slices.ContainsFunc(named, func(other visible.Group) bool { return word(other) == word(g) })
+		if isNamesake || namematch.HasWord(text, word(g)) {
 			named = append(named, g)
 			text = strings.ReplaceAll(text, word(g), " ")
 		}

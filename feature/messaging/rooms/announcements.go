@@ -38,7 +38,7 @@ var (
 	textNeedsVersion    = phrase.New("room.announcements-version", "announcements and acknowledgements require cluster version 10; finish the upgrade with muster cluster version raise")
 	textPostersAdded    = phrase.New("room.posters-added", "The posters were added. They are members of the room.")
 	textPostersInactive = phrase.New("room.posters-inactive", "The posters were added, but the room is not for announcements. Turn that on with muster room configure --announcements true.")
-	textPostersRemoved  = phrase.New("room.posters-removed", "The posters were removed. They stay members of the room.")
+	textPostersRemoved  = phrase.New("room.posters-removed", "The posters were removed. They stay members of the room, except for a group that was added only as a poster.")
 	textNoPosters       = phrase.New("room.no-posters", "name at least one user or a group")
 	textNotPoster       = phrase.New("room.not-poster", "%s is not a poster in this room; see muster room show")
 )
@@ -114,15 +114,15 @@ func (r *room) announced(p *stanza.Packet) *stanza.Packet {
 func isPost(p *stanza.Packet) bool { return revision.IsOriginal(p) || revision.CorrectedID(p) != "" }
 
 // posterGroups returns the groups that an owner can choose from, and the public IDs of the chosen ones. The form neither
-// shows nor changes a group that users cannot see.
-func (r *room) posterGroups(c *router.Ctx) (offered []visible.Group, chosen []string) {
-	if r.f.visible == nil {
+// shows nor changes a group that the owner's search does not find.
+func (r *room) posterGroups(c *router.Ctx, owner jid.JID) (offered []visible.Group, chosen []string) {
+	if r.f.visible == nil || !r.f.r.IsUser(owner.Bare()) {
 		return nil, nil
 	}
 
 	ids := state.PosterGroups(c.State(), r.jid)
 	for _, g := range r.f.visible.All() {
-		if g.IsWallGroup() {
+		if g.IsWallGroup() || !visible.HasMemberFor(r.f.r, g.ID, owner) {
 			continue
 		}
 
@@ -138,17 +138,16 @@ func (r *room) posterGroups(c *router.Ctx) (offered []visible.Group, chosen []st
 func (r *room) writePosters(c *router.Ctx, b *stanza.Builder, owner jid.JID) {
 	field(b, "jid-multi", fieldPosters, "Users who can post announcements, besides owners and admins", state.PosterUsers(c.State(), r.jid)...)
 
-	offered, chosen := r.posterGroups(c)
-	if len(offered) == 0 || !r.f.r.IsUser(owner.Bare()) {
+	offered, chosen := r.posterGroups(c, owner)
+	if len(offered) == 0 {
 		return
 	}
+
 	var options []string
 	for _, g := range offered {
-		if slices.Contains(chosen, g.PublicID) || visible.HasMemberFor(r.f.r, g.ID, owner) {
-			options = append(options, g.PublicID, g.Name)
-		}
+		options = append(options, g.PublicID, g.Name)
 	}
-	choice(b, "list-multi", fieldPosterGroups, "Groups that can post announcements", options, chosen...)
+	choice(b, "list-multi", fieldPosterGroups, "Groups that can post announcements, and thereby are members", options, chosen...)
 }
 
 // readPosters returns what an owner's form changes of the posters.
@@ -176,8 +175,8 @@ func (r *room) readPosters(c *router.Ctx, form stanza.Form, owner jid.JID) (chan
 		}
 	}
 
-	if form.Has(fieldPosterGroups) && r.f.r.IsUser(owner.Bare()) {
-		offered, chosen := r.posterGroups(c)
+	if form.Has(fieldPosterGroups) {
+		offered, chosen := r.posterGroups(c, owner)
 		for _, g := range offered {
 			if wanted := slices.Contains(form.Values(fieldPosterGroups), g.PublicID); wanted != slices.Contains(chosen, g.PublicID) {
 				changes = append(changes, &state.Poster{Group: g.ID, Remove: !wanted})

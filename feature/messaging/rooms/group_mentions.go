@@ -54,10 +54,16 @@ func addMembers(control fsm.Reader, room jid.JID, people map[string]bool) map[st
 	return people
 }
 
-// membersAmong returns those of some people who are in a group, without the author.
-func membersAmong(control fsm.Reader, g visible.Group, people map[string]bool, author jid.JID) (all []string) {
+// membersAmong returns those of some people who are in a group and can read an author's message. A group that the
+// author's search does not find has none.
+func (f *Feature) membersAmong(g visible.Group, people map[string]bool, author jid.JID) (all []string) {
+	if !visible.HasMemberFor(f.r, g.ID, author) {
+		return nil
+	}
+
+	control := f.r.State()
 	add := func(name string) {
-		if name != author.String() {
+		if name != author.String() && f.canRead(author, jid.MustParse(name)) {
 			all = append(all, name)
 		}
 	}
@@ -93,7 +99,7 @@ func (r *room) withGroupMentions(c *router.Ctx, o *occupant, out *stanza.Packet,
 
 	people, reached, with := addMembers(c.State(), r.jid, r.present()), map[string]bool{}, out
 	for _, g := range named {
-		members := membersAmong(c.State(), g, people, o.user)
+		members := r.f.membersAmong(g, people, o.user)
 		for _, name := range members {
 			reached[name] = true
 		}
@@ -130,7 +136,7 @@ func (r *room) suggestGroups(c *router.Ctx, iq *stanza.Packet, el *stanza.Elemen
 				continue
 			}
 
-			if n := len(membersAmong(control, g, people, author)); n > 0 {
+			if n := len(r.f.membersAmong(g, people, author)); n > 0 {
 				b.Leaf("group", "", "id", g.PublicID, "name", g.Name, "count", strconv.Itoa(n))
 				listed++
 			}

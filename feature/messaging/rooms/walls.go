@@ -26,6 +26,17 @@ func (r *room) walled(c *router.Ctx, who jid.JID, personal state.Affiliation) bo
 	return personal != state.Owner && slices.ContainsFunc(x.owners, func(owner jid.JID) bool { return walls.Separates(who, owner) })
 }
 
+// behindWall reports whether a list of members omits one for its reader. An owner can name a group as poster, and would
+// otherwise see the members that user search hides.
+func (r *room) behindWall(c *router.Ctx, member string, reader jid.JID) bool {
+	if c.Router().Walls() == nil {
+		return false
+	}
+
+	who, err := jid.Parse(member)
+	return err == nil && r.f.r.Separated(reader, who) && state.PersonOf(c.State(), r.jid, who).JID == state.ByGroup
+}
+
 // refuseForward refuses a forwarded message whose author an ethical wall separates from an occupant or an owner.
 func (r *room) refuseForward(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	walls := c.Router().Walls()

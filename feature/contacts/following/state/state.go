@@ -64,12 +64,11 @@ func follow(tx *fsm.Tx, body *followingpb.Follow) error {
 	if len(shown) >= groups.MaxRosterGroups {
 		return errTooMany.New(body.User, strconv.Itoa(groups.MaxRosterGroups))
 	}
-
-	groups.Follow(tx, body.User, body.Group, accessOf(body.Access))
-	if view, _ := groups.ViewOf(tx, body.Group); view.Oversized {
-		return errOversized.New(body.User, strconv.Itoa(groups.MaxRosterMembers))
+	if groups.TooLargeToFollow(tx, body.Group) {
+		return errOversized.New(body.User, strconv.Itoa(groups.MaxFollowedMembers))
 	}
 
+	groups.Follow(tx, body.User, body.Group, accessOf(body.Access))
 	limit := int(roster.MaxContacts.Get(tx, 0))
 	if limit > 0 && roster.CountWithFollowed(tx, jid.MustParse(body.User)) > limit {
 		return errFull.New(body.User, strconv.Itoa(limit))

@@ -15,6 +15,9 @@ import (
 // A followed group is the one-sided form of a shared roster group: its members appear in the followers' rosters, and
 // the followers in nobody's. Its view exists while it has a follower, and changes in the transaction that changes the group.
 
+// MaxFollowedMembers limits a followed group, because a client gets its whole roster in one stanza.
+const MaxFollowedMembers = 5000
+
 // Tables of the followed groups.
 var (
 	Followed    = fsm.NewTable("groups.followed").Since(log.Departments)     // group ID → FollowedRow
@@ -37,8 +40,11 @@ type View struct {
 	ID, Name  string
 	Members   []string // local users, sorted
 	Access    Access
-	Oversized bool // the group has more than MaxRosterMembers users, so the view gains nobody
+	Oversized bool // the group has more than MaxRosterMembers users; beyond MaxFollowedMembers, the view gains nobody
 }
+
+// GivesPresence reports whether the followers get the members' presence.
+func (v View) GivesPresence() bool { return v.Access == NamesAndPresence && !v.Oversized }
 
 // PublicID identifies a group to clients. Its ID may be a DN.
 func PublicID(id string) string {
@@ -98,18 +104,29 @@ func FollowsWithPresence(r fsm.Reader, watcher, subject string) bool {
 	})
 }
 
-// accessField is the number of groupspb.FollowedRow.Access.
-const accessField = 3
+// Field numbers of groupspb.FollowedRow.
+const (
+	accessField    = 3
+	oversizedField = 4
+)
 
-// AccessTo returns the access of a group's followers, without decoding its members.
-func AccessTo(r fsm.Reader, id string) (access Access) {
+// AccessTo returns what a group's followers get in effect, without decoding its members.
+func AccessTo(r fsm.Reader, id string) Access {
+	var v View
 	row, _ := r.Get(Followed, []byte(id))
 	fsm.EachField(Followed, row, func(f fsm.Field) {
-		if f.Number == accessField {
-			access = Access(f.Varint)
+		switch f.Number {
+		case accessField:
+			v.Access = Access(f.Varint)
+		case oversizedField:
+			v.Oversized = f.Varint != 0
 		}
 	})
-	return access
+
+	if v.GivesPresence() {
+		return NamesAndPresence
+	}
+	return min(v.Access, NamesOnly)
 }
 
 func linksOf(r fsm.Reader, name string) *groupspb.FollowLinks {
@@ -196,16 +213,29 @@ func projected(tx *fsm.Tx, old View, row *groupspb.GroupRow) View {
 		return next
 	}
 
-	EachMember(tx, next.ID, "", func(m Member) bool {
-		if ShowsInRosters(tx, m) {
-			next.Members = append(next.Members, m.JID)
-		}
-		return len(next.Members) <= MaxRosterMembers
-	})
-	if len(next.Members) > MaxRosterMembers {
-		next.Members, next.Oversized = stillShown(tx, next.ID, old.Members), true
+	next.Members = followedMembers(tx, next.ID)
+	next.Oversized = len(next.Members) > MaxRosterMembers
+	if len(next.Members) > MaxFollowedMembers {
+		next.Members = stillShown(tx, next.ID, old.Members)
 	}
 	return next
+}
+
+// followedMembers returns the members who may appear in rosters, and at most one more than MaxFollowedMembers.
+func followedMembers(r fsm.Reader, id string) (all []string) {
+	EachMember(r, id, "", func(m Member) bool {
+		if ShowsInRosters(r, m) {
+			all = append(all, m.JID)
+		}
+		return len(all) <= MaxFollowedMembers
+	})
+	return all
+}
+
+// TooLargeToFollow reports whether a group exceeds MaxFollowedMembers. It is quick for a smaller one.
+func TooLargeToFollow(r fsm.Reader, id string) bool {
+	row, _ := loadGroup(r, id)
+	return row.Members > MaxFollowedMembers && len(followedMembers(r, id)) > MaxFollowedMembers
 }
 
 func saveView(tx *fsm.Tx, old, next View) {

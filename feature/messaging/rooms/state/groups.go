@@ -36,21 +36,38 @@ func setGroups(tx *fsm.Tx, body *roomspb.Set) {
 }
 
 func addGroup(tx *fsm.Tx, room, id string) {
-	putGroupRow(tx, room, id, nil, slices.Contains(PosterGroups(tx, jid.MustParse(room)), id))
+	is := readingGroup
+	if slices.Contains(PosterGroups(tx, jid.MustParse(room)), id) {
+		is = postingGroup
+	}
+
+	putGroupRow(tx, room, id, nil, is)
 	tx.Put(byGroup, fsm.Key(id, room), nil)
 }
 
+// groupUse says whether a room's group may post announcements. The values are stored.
+type groupUse byte
+
+const (
+	readingGroup groupUse = iota
+	postingGroup
+	onlyPostingGroup // it was added as a poster, so its membership ends with that right
+)
+
 // groupRow decodes a row of MemberGroups: eight bytes with the incarnation if the room belongs to the group, and then one
-// byte if the group's members may post announcements.
-func groupRow(r fsm.Reader, room, id string) (incarnation []byte, posts bool) {
+// byte unless it is a readingGroup.
+func groupRow(r fsm.Reader, room, id string) (incarnation []byte, is groupUse) {
 	value, _ := r.Get(MemberGroups, fsm.Key(room, id))
-	return value[:len(value)/8*8], len(value)%8 > 0
+	if len(value)%8 == 0 {
+		return value, readingGroup
+	}
+	return value[:len(value)-1], groupUse(value[len(value)-1])
 }
 
-func putGroupRow(tx *fsm.Tx, room, id string, incarnation []byte, posts bool) {
+func putGroupRow(tx *fsm.Tx, room, id string, incarnation []byte, is groupUse) {
 	value := slices.Clone(incarnation)
-	if posts {
-		value = append(value, 1)
+	if is != readingGroup {
+		value = append(value, byte(is))
 	}
 	tx.Put(MemberGroups, fsm.Key(room, id), value)
 }

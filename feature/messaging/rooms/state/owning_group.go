@@ -60,8 +60,8 @@ func groupAddedByHand(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set) {
 func addOwningGroup(tx *fsm.Tx, room string, group *OwningGroup) {
 	addGroup(tx, room, group.Id)
 	if group.Created != 0 {
-		_, posts := groupRow(tx, room, group.Id)
-		putGroupRow(tx, room, group.Id, binary.BigEndian.AppendUint64(nil, group.Created), posts)
+		_, is := groupRow(tx, room, group.Id)
+		putGroupRow(tx, room, group.Id, binary.BigEndian.AppendUint64(nil, group.Created), is)
 	}
 }
 

@@ -38,15 +38,18 @@ func setPosters(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set) error {
 
 func setPosterGroup(tx *fsm.Tx, room string, p *Poster) {
 	_, listed := tx.Get(MemberGroups, fsm.Key(room, p.Group))
-	if !listed && p.Remove {
-		return
-	}
-	if !listed {
+	incarnation, is := groupRow(tx, room, p.Group)
+	switch {
+	case p.Remove && is == onlyPostingGroup:
+		removeGroup(tx, room, p.Group)
+	case p.Remove && is == postingGroup:
+		putGroupRow(tx, room, p.Group, incarnation, readingGroup)
+	case !p.Remove && !listed:
 		addGroup(tx, room, p.Group)
+		putGroupRow(tx, room, p.Group, nil, onlyPostingGroup)
+	case !p.Remove && is == readingGroup:
+		putGroupRow(tx, room, p.Group, incarnation, postingGroup)
 	}
-
-	incarnation, _ := groupRow(tx, room, p.Group)
-	putGroupRow(tx, room, p.Group, incarnation, !p.Remove)
 }
 
 func setPosterUser(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set, p *Poster) error {
@@ -72,8 +75,8 @@ func setPosterUser(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set, p *Poste
 // PosterGroups returns the IDs of the groups whose members may post announcements in a room.
 func PosterGroups(r fsm.Reader, room jid.JID) []string {
 	return slices.DeleteFunc(GroupsOf(r, room), func(id string) bool {
-		_, posts := groupRow(r, room.Bare().String(), id)
-		return !posts
+		_, is := groupRow(r, room.Bare().String(), id)
+		return is == readingGroup
 	})
 }
 
