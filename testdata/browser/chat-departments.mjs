@@ -9,7 +9,7 @@ import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
 
 import { MUC, device, eventually, tag } from "./chat-devices.mjs";
-import { browse, chat, cluster, demo, muster, xml } from "./desk.mjs";
+import { browse, chat, cluster, console_, demo, logIn, muster, xml } from "./desk.mjs";
 import { freePort, restore } from "./restored-node.mjs";
 
 const SUFFIX = "dc=example,dc=test", password = "a long enough password", ACKNOWLEDGE = "urn:muster:acknowledge:0";
@@ -82,7 +82,7 @@ function resetCluster() {
   for (const name of [...Object.keys(settings).reverse(), "ldap.authorities"]) muster("settings", "reset", name);
 }
 
-const { browser } = await browse(complain);
+const { browser, page: desk } = await browse(complain);
 let reader, author;
 try {
   await step("LDAP is synchronized", async () => {
@@ -115,6 +115,15 @@ try {
     await reader.shows("Available", "#group-members li:first-child");
     await reader.shows(imran.name, "#group-members li:first-child");
     await shot(reader, "card");
+  });
+
+  await step("the console finds her by title too", async () => {
+    await logIn(desk);
+    await desk.goto(console_() + "users?search=cardiologist");
+    const text = await desk.$eval("main", (main) => main.innerText);
+    assert.match(text, new RegExp(hanna.name));
+    assert.doesNotMatch(text, /No results/);
+    await desk.close();
   });
 
   const contacts = () => reader.page.$$eval(".list .roster li", (all) => all.map((li) => li.dataset.key + " Ward 3").sort());
@@ -155,12 +164,19 @@ try {
     await author.say(news, "New hygiene rules apply from Monday.");
     await author.shows("0 of 4 acknowledged");
 
-    await reader.shows("Hospital news awaits your acknowledgement", ".bands");
+    await reader.shows("Hospital news awaits your acknowledgement", ".pending-requests");
     await reader.click("[data-do=show-request]");
     await reader.shows("This room is for announcements", ".barred");
     await shot(reader, "request");
+    await author.click("[data-do=missing]");
+    await author.click("[data-do=remind]");
+    await author.shows("4 users were reminded", "#sheet");
+    await author.click("#sheet [data-do=close]");
+    await reader.shows("Hospital news awaits your acknowledgement", ".announcements [role=alert]");
+
     await reader.click("[data-do=acknowledge]");
     await reader.shows("You acknowledged this");
+    await reader.page.waitForSelector(".announcements", { hidden: true }); // also the reminder
     await nurse.iqCaller.set(xml("acknowledge", { xmlns: ACKNOWLEDGE, room: news, id: await request }));
     await author.shows("2 of 4 acknowledged");
     await nurse.stop();

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"reflect"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -59,6 +60,13 @@ type listView struct {
 	Keep                           []string
 	Create                         *navLink
 	First, Next                    string // URLs; "": no such page
+	FoundElsewhere                 bool   // the page shows other results of the search
+}
+
+// Besides keeps a list without rows from saying that the search has no results, if the page shows some.
+func (l *listView) Besides(results ...int) *listView {
+	l.FoundElsewhere = slices.Max(results) > 0
+	return l
 }
 
 // List prepares one of lists. next is the handler's cursor for the next page, if it has one.

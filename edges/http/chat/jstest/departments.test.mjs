@@ -4,6 +4,7 @@ import test from 'node:test';
 
 import { Acknowledgements, toCSV } from '../static/acknowledgements.ts';
 import { mentionsUser, readMentions } from '../static/mentions.js';
+import { UserGroups } from '../static/user-groups.ts';
 import { ns, parse } from '../static/xml.js';
 
 const room = 'news@conference.example.test';
@@ -17,6 +18,7 @@ function asked() {
   const all = new Acknowledgements({
     rooms: { at: (jid) => (jid === room ? {} : undefined), inCluster: () => true, isMe: () => false },
     talks: { all: new Map([[room, { find: () => ({ request: 'one', occupant: 'dora' }) }]]) },
+    announcements: { settleReminders() {} },
     changed() {},
   });
   all.took(post('dora', request('one')));
@@ -38,6 +40,17 @@ test('only the author\'s correction replaces a request', () => {
   all.took(post('tom', correction + request('other')));
   all.took(post('dora', correction + request('two')));
   assert.deepEqual(pending(), ['other', 'two']);
+});
+
+test('a room is asked for groups while the user types without a pause', (t) => {
+  t.mock.timers.enable({ apis: ['setTimeout'] });
+  const requests = [], text = '@Nursing fire drill';
+  const groups = new UserGroups({ stream: { online: true, get: (request) => new Promise(() => { requests.push(String(request)); }) } });
+  for (let typed = 1; typed <= text.length; typed++) {
+    groups.lookUp(room, text.slice(0, typed));
+    t.mock.timers.tick(80);
+  }
+  assert(requests.some((request) => request.includes("name='Nursing'")), requests.join());
 });
 
 test('an exported name is no formula', () => {

@@ -15,6 +15,7 @@ interface Host {
   services: { rooms: string };
   rooms: { at(jid: string): { problem?: string } | undefined, inCluster(jid: string): boolean, isMe(jid: string, m: unknown): boolean };
   talks: { all: Map<string, { find(id: string): Message | undefined }> };
+  announcements: { settleReminders(room: string, awaited: string[]): void };
   changed(): void;
 }
 
@@ -52,6 +53,12 @@ export class Acknowledgements {
       this.#update(room, el.getAttribute('id'), { message: el.getAttribute('message'), state: el.getAttribute('state') ?? undefined, ...countsOf(el) });
     }
     for (const id of ended) this.#rooms.get(room)?.delete(id);
+    this.#changed(room);
+  }
+
+  #changed(room: string) {
+    const awaited = [...this.#rooms.get(room)?.values() ?? []].filter(({ state }) => state === 'pending');
+    this.s.announcements.settleReminders(room, awaited.map(({ message }) => message));
     this.s.changed();
   }
 
@@ -70,7 +77,7 @@ export class Acknowledgements {
     const notice = type === 'headline' && from === room && children(el, undefined, ns.acknowledge)[0];
     if (!notice) return false;
     this.#update(room, notice.getAttribute('id'), notice.localName === 'acknowledged' ? { state: 'acknowledged' } : countsOf(notice));
-    this.s.changed();
+    this.#changed(room);
     return true;
   }
 
@@ -83,6 +90,7 @@ export class Acknowledgements {
     if (m.request) this.#update(room, m.request, { message: archiveID(el, room), state: this.s.rooms.isMe(room, m) ? undefined : 'pending' });
     if (changed && !earlier) this.#reload(room);
     if (earlier && earlier.request !== m.request && (m.moderated || earlier.occupant === m.occupant)) this.#rooms.get(room)?.delete(earlier.request ?? '');
+    if (changed) this.#changed(room);
   }
 
   async acknowledge({ room, id }: Request): Promise<void> {
@@ -94,7 +102,7 @@ export class Acknowledgements {
       throw error;
     }
     this.#update(room, id, { state: 'acknowledged' });
-    this.s.changed();
+    this.#changed(room);
   }
 
   /** Returns the readers who have not acknowledged; undefined if the room hides its members from the user. */

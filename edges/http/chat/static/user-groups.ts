@@ -6,7 +6,7 @@ import type { Stream } from './stream.js';
 import { child, children, xml } from './xml.js';
 
 export const groupsNamespace = 'urn:muster:groups:0';
-const lookupPause = 200; // ms without typing before a room is asked for groups
+const lookupPause = 200; // ms between two requests for groups while the user types
 const lookupAge = 60_000; // ms after which it is asked again
 const maxLookups = 5; // @ signs in one text
 
@@ -30,7 +30,7 @@ export class UserGroups {
   /** The groups that the user is in. */
   own: UserGroup[] = [];
   #lookups = new Map<string, Lookups>();
-  #timer = 0;
+  #draft?: { room: string, text: string };
 
   constructor(readonly s: Host) {}
 
@@ -58,12 +58,12 @@ export class UserGroups {
   }
 
   /** Returns a group's members, the available ones first. */
-  async members(id: string): Promise<{ members: GroupMember[], oversized?: boolean }> {
+  async members(id: string): Promise<{ members: GroupMember[], oversized?: boolean, tooLarge: boolean }> {
     const group = child(await this.s.stream.get(xml`<group xmlns='${groupsNamespace}' id='${id}'/>`, `search.${this.s.domain}`), 'group');
     const members = children(group, 'member').map((el) => ({
       jid: el.getAttribute('jid'), name: el.getAttribute('name') ?? '', title: [el.getAttribute('title'), el.getAttribute('department')].filter(Boolean).join(', '),
     }));
-    return { members, oversized: readGroup(group).oversized };
+    return { members, oversized: readGroup(group).oversized, tooLarge: group.getAttribute('too-large') === 'true' };
   }
 
   /** The groups of a room that lookUp has found. */
@@ -74,12 +74,20 @@ export class UserGroups {
     return this.mentionable(room).filter((group) => names(folded, group));
   }
 
-  /** Asks a room for the groups that a draft may name, once the user pauses. */
+  /** Asks a room for the groups that a draft may name. It waits for no pause, because a fluent typist sends before one. */
   lookUp(room: string, text: string): void {
-    clearTimeout(this.#timer);
+    if (!this.#draft && !text.includes('@')) return;
+    if (!this.#draft) setTimeout(() => this.#lookUpDraft(), lookupPause);
+    this.#draft = { room, text };
+  }
+
+  #lookUpDraft() {
+    const { room = '', text = '' } = this.#draft ?? {};
+    this.#draft = undefined;
+
     const mentions = [...text.matchAll(/(?<!\S)@([^\s@]+)( [^\s@]+)?/g)].slice(-maxLookups);
     const starts = mentions.flatMap(([, first, second = '']) => [first, first + second]).map((start) => start.replace(/\p{P}+$/u, ''));
-    if (starts.length) this.#timer = setTimeout(() => { for (const start of starts) this.#ask(room, start).catch(() => {}); }, lookupPause); // then none is suggested
+    for (const start of starts) this.#ask(room, start).catch(() => {}); // then none is suggested
   }
 
   async #ask(room: string, start: string) {

@@ -73,13 +73,14 @@ export function RequestState({ s, request }: { s: Session, request: Request }) {
   );
 }
 
-/** It stays above every conversation until the user has acknowledged. */
+/** It stays at the top of the page until the user has acknowledged. */
 export function PendingRequests({ s }: { s: Session }) {
   const all = s.acknowledgements.pending(), next = all.find(({ room }) => room === s.open?.jid) ?? all[0];
   return next ? (
-    <p class="unfinished pending-requests" role="status">
-      <span>{all.length > 1 ? trn(all.length, '{} message awaits your acknowledgement.', '{} messages await your acknowledgement.') : tr`A message in ${s.name(next.room)} awaits your acknowledgement.`}</span>
+    <div class="pending-requests" role="status">
+      <Icon name="check" />
+      <div>{all.length > 1 ? trn(all.length, '{} message awaits your acknowledgement.', '{} messages await your acknowledgement.') : tr`A message in ${s.name(next.room)} awaits your acknowledgement.`}</div>
       <button type="button" class="button small" data-do="show-request" onClick={action(() => showMessage(next.room, next.message))}>{tr`Show message`}</button>
-    </p>
+    </div>
   ) : null;
 }

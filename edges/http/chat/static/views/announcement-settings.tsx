@@ -31,7 +31,7 @@ export async function announcementSettings(jid: string): Promise<void> {
       <Form data-do="configure-announcements" submit={tr`Save`} onSubmit={save}>
         <label class="check">
           <input type="checkbox" name="announcements" defaultChecked={['1', 'true'].includes(values('announcements')[0])} />
-          <span>{tr`Use this room for announcements`}<small class="note-line">{tr`Only owners, admins and the users and groups below can post. Every post notifies all members.`}</small></span>
+          <span>{tr`Use this room for announcements`}<small class="note-line">{tr`Only owners, admins and the users and groups below can post. They become members, who can read the room. Every post notifies all members.`}</small></span>
         </label>
         <Field id="room-posters" name="posters" label={tr`Users who can post (usernames, separated by commas)`} defaultValue={values('posters').join(', ')} autocapitalize="none" spellcheck={false} />
         {groups.length > 0 && (

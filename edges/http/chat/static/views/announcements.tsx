@@ -1,5 +1,6 @@
 import { briefly, exactly, iso } from '../format.ts';
 import { tr } from '../texts.ts';
+import { PendingRequests } from './acknowledgements.tsx';
 import { Icon } from './icon.tsx';
 import { useContainer } from './mount.tsx';
 import { useSession } from './session.ts';
@@ -8,10 +9,10 @@ import { Linked } from './styled-text.tsx';
 interface Announcement { id: string, subject?: string, text?: string, time: number }
 
 export function Announcements() {
-  const { announcements } = useSession();
+  const s = useSession(), { announcements } = s;
   const all: Announcement[] = announcements.all;
-  useContainer({ hidden: !all.length, ariaLabel: tr`Announcements` });
-  return <>{all.map(({ id, subject, text, time }) => (
+  useContainer({ hidden: !all.length && !s.acknowledgements.pending().length, ariaLabel: tr`Announcements` });
+  return <><PendingRequests s={s} />{all.map(({ id, subject, text, time }) => (
     <div key={id} data-key={id} role="alert">
       <Icon name="bell" />
       <div>

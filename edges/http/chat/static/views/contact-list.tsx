@@ -1,7 +1,7 @@
 // The sidebar's tab Contacts: the roster by group.
 
 import { favoritesGroup } from '../favorites.ts';
-import { tr } from '../texts.ts';
+import { tr, trn } from '../texts.ts';
 import { GroupDialog, groupLabel } from './contact-dialogs.tsx';
 import { action, openDialog } from './dialog.tsx';
 import { openSearch } from './finder.tsx';
@@ -17,6 +17,8 @@ function Group({ group, jids, online, ranges }: RosterGroup & { ranges: Ranges }
   const s = useSession(), { people } = s;
   const collapsed: string[] = s.settings.collapsed ?? [], expanded = !collapsed.includes(group);
   const followed = s.groups.followed.find(({ name }) => name === group);
+  const lacksPresence = followed && (followed.oversized || !jids.some((jid) => people.subscribed(jid)));
+  const count = lacksPresence ? trn(jids.length, '{} member', '{} members') : tr`${online} of ${jids.length} online`;
   const toggle = () => s.set({ collapsed: expanded ? [...collapsed, group] : collapsed.filter((name) => name !== group) });
   const row = (jid: string, position: Position) => (
     <li key={jid} data-key={jid} {...position}>
@@ -27,7 +29,7 @@ function Group({ group, jids, online, ranges }: RosterGroup & { ranges: Ranges }
     <div class="contact-group" data-key={`group ${group}`}>
       <h2>
         <button data-do="toggle-group" data-group={group} aria-expanded={expanded} onClick={toggle}>
-          <Icon name="latest" /><span class="clip">{groupLabel(group)}</span><span>{tr`${online} of ${jids.length} online`}</span>
+          <Icon name="latest" /><span class="clip">{groupLabel(group)}</span><span>{count}</span>
         </button>
       </h2>
       {jids.length > 0 && <Tool icon="mail" label={tr`Message ${groupLabel(group)}`} data-do="broadcast" data-group={group} onClick={() => openDialog(<BroadcastDialog group={group} jids={jids} />)} />}

@@ -13,14 +13,15 @@ import { useSession } from './session.ts';
 import { UserResult, useListedPresence } from './user-results.tsx';
 
 const pageSize = 100;
-const maxFollowed = 1000; // members of a shared roster group
+const maxWithPresence = 1000; // members of a shared roster group
+const maxFollowed = 5000;
 const maxRecipients = 100;
 
 function GroupCard({ group: { id, name } }: { group: UserGroup }) {
   const s = useSession(), follows = s.groups.follows(id);
-  const [loaded, setLoaded] = useState<{ members?: GroupMember[], oversized?: boolean, problem?: string }>({});
+  const [loaded, setLoaded] = useState<{ members?: GroupMember[], oversized?: boolean, tooLarge?: boolean, problem?: string }>({});
   const [limit, setLimit] = useState(pageSize);
-  const { members, oversized, problem } = loaded, shown = members?.slice(0, limit) ?? [];
+  const { members, oversized, tooLarge, problem } = loaded, shown = members?.slice(0, limit) ?? [];
   useListedPresence(shown.map(({ jid }) => jid));
 
   async function load() {
@@ -32,11 +33,12 @@ function GroupCard({ group: { id, name } }: { group: UserGroup }) {
 
   const frozen = follows ? tr`This group has more than ${maxFollowed} members. Its entries in your contacts are no longer updated.`
     : tr`This group has more than ${maxFollowed} members, too many to follow.`;
-  const summary = members ? trn(members.length, '{} member', '{} members') : tr`Loading …`;
+  const count = members ? trn(members.length, '{} member', '{} members') : tr`Loading …`;
+  const summary = oversized ? tr`This group has more than ${maxWithPresence} members. This list is incomplete, and following the group gives you no presence.` : count;
   return (
     <Dialog title={name}>
-      <p class="mute" role="status">{problem ?? (oversized ? frozen : summary)}</p>
-      {!follows && members && !oversized && <p class="mute">{tr`A group that you follow appears in your contacts and stays current. Its members are not told.`}</p>}
+      <p class="mute" role="status">{problem ?? (tooLarge ? frozen : summary)}</p>
+      {!follows && members && !tooLarge && <p class="mute">{tr`A group that you follow appears in your contacts and stays current. Its members are not told.`}</p>}
       <ul class="found group-members" id="group-members">
         {shown.map((member) => (
           <li key={member.jid}>
@@ -48,7 +50,7 @@ function GroupCard({ group: { id, name } }: { group: UserGroup }) {
         {(members?.length ?? 0) > limit && <button type="button" class="button" data-do="more-results" onClick={() => setLimit(limit + pageSize)}>{tr`Show more`}</button>}
         <CloseButton />
         {follows ? <button type="button" class="button" data-do="unfollow" onClick={action(() => s.groups.follow(id, false))}>{tr`Unfollow`}</button>
-          : members && !oversized && <button type="button" class="button main" data-do="follow" onClick={action(() => s.groups.follow(id, true))}>{tr`Follow`}</button>}
+          : members && !tooLarge && <button type="button" class="button main" data-do="follow" onClick={action(() => s.groups.follow(id, true))}>{tr`Follow`}</button>}
       </div>
     </Dialog>
   );

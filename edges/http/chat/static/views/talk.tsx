@@ -5,7 +5,6 @@ import { isAlias } from '../names.js';
 import { onlyReads } from '../owner.js';
 import { isPhone } from '../phone-numbers.ts';
 import { tr, trn } from '../texts.ts';
-import { PendingRequests } from './acknowledgements.tsx';
 import { Boundary } from './boundary.tsx';
 import { Composer } from './composer.tsx';
 import { ConnectionBand } from './connection-band.tsx';
@@ -93,7 +92,6 @@ export function Talk() {
     <header hidden={!talk}>{talk && <Boundary subject={talk}><TalkHeader s={s} talk={talk} /></Boundary>}</header>
     <div class="bands">
       <Boundary subject={talk}><ConnectionBand s={s} /></Boundary>
-      <PendingRequests s={s} />
       {talk && <UnfinishedNotice s={s} talk={talk} />}
       {talk && <DutyBand s={s} talk={talk} />}
     </div>
