@@ -132,7 +132,7 @@ func (c *comeback) begin(say func(*session, []byte) []byte) {
 	st, s := c.st, c.s
 	st.run.srv.counters.resumed.Add(1)
 	st.displaced.Store(true)
-	st.live(s, s.full.Resource)
+	st.live(s, c.bound.JID().Resource)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	c.settle()

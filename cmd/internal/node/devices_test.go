@@ -37,11 +37,14 @@ func (l *lab) newDevice(number int) *labDevice {
 	return d
 }
 
-func (d *labDevice) tokenWorks() bool {
+func (d *labDevice) tokenLogin(more string) string {
 	mac := hmac.New(sha256.New, []byte(d.token))
 	mac.Write([]byte("Initiator"))
-	login := d.authenticate(tokenMechanism, "lea\x00"+string(mac.Sum(nil)), "<fast xmlns='urn:xmpp:fast:0'/>")
-	return d.l.stream().exchange(login, "<(success|failure)") == "success"
+	return d.authenticate(tokenMechanism, "lea\x00"+string(mac.Sum(nil)), "<fast xmlns='urn:xmpp:fast:0'/>"+more)
+}
+
+func (d *labDevice) tokenWorks() bool {
+	return d.l.stream().exchange(d.tokenLogin(""), "<(success|failure)") == "success"
 }
 
 func (c *labConn) logins() string {
@@ -143,6 +146,24 @@ func TestEndingAllOtherLogins(t *testing.T) {
 		}
 		if !own.pings() || !own.tokenWorks() || strings.Count(own.logins(), "<client ") != 1 {
 			t.Errorf("the own login must be the only one: %s", own.logins())
+		}
+	})
+}
+
+func TestResumedDeviceIsListedOnce(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		l := newLab(t, "")
+		phone := l.newDevice(1)
+		session := phone.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", `<enabled[^>]* id=['"](.*?)['"]`)
+		time.Sleep(5 * time.Second) // for the session's record
+		nodetest.Stop(t, l.Node)
+		l.restart(l.o.Config)
+
+		resumed := l.stream()
+		resumed.exchange(phone.tokenLogin("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+session+"'/>"), "<resumed")
+
+		if list := resumed.logins(); strings.Count(list, "<client ") != 1 || !strings.Contains(list, phone.id) {
+			t.Errorf("want only %s in %s", phone.id, list)
 		}
 	})
 }
