@@ -21,6 +21,8 @@ const (
 	scaleMessageCPU = 1.5    // ms per message sent anywhere in the cluster
 )
 
+const failoverBasis = "Estimated from a failover of 12,500 users (docs/chaos.md), for 50 % CPU load in the busiest hour and all clients back within 30 seconds. Measure your hardware with musterbench scale."
+
 // clientCosts are those of its figures that depend on the type of client.
 type clientCosts struct {
 	contacts           int // online, per user
@@ -59,6 +61,7 @@ type sizeCmd struct {
 	Contacts       int          `default:"75" help:"Roster contacts per user."`
 	MessagesPer    float64      `name:"messages-per-hour" default:"25" help:"Messages per user in the busiest hour."`
 	WebChat        bool         `help:"Plan for web chat users who are in several MUC rooms each. Default: clients that use only a roster and presence."`
+	NoRedundancy   bool         `help:"Plan for up to 25,000 users on each node, without failover."`
 	Witness        bool         `help:"Plan for two data centers, and a witness (a node that only votes) at a third site."`
 	Storage        storageFlags `embed:""`
 	JSON           bool         `help:"Print JSON."`
@@ -99,6 +102,7 @@ func (c *sizeCmd) check() error {
 	}{
 		{"users", "1 to 10000000", c.Users >= 1 && c.Users <= 10_000_000},
 		{"clients-per-user", "greater than zero and at most 100", c.ClientsPerUser > 0 && c.ClientsPerUser <= 100},
+		{"no-redundancy", "used without --witness", !c.NoRedundancy || !c.Witness},
 		{"contacts", "0 to 100000", c.Contacts >= 0 && c.Contacts <= 100_000},
 		{"messages-per-hour", "0 to 1000000", c.MessagesPer >= 0 && c.MessagesPer <= 1e6},
 	} {
@@ -120,10 +124,18 @@ func (c *sizeCmd) Run(a *app) error {
 		return printJSON(a.out, s)
 	}
 	t := newTable(a.out)
-	t.row("nodes", fmt.Sprintf("%d; any one may fail", s.Nodes))
-	t.row("class", fmt.Sprintf("%s users in each redundancy group, of which there are %d", thousands(s.Class), s.Groups))
+	basis := failoverBasis
+	if c.NoRedundancy {
+		basis = standaloneBasis
+		t.row("nodes", fmt.Sprintf("%d; without high availability, a failed node's users have no service", s.Nodes))
+	} else {
+		t.row("nodes", fmt.Sprintf("%d; any one may fail", s.Nodes))
+		t.row("class", fmt.Sprintf("%s users in each redundancy group, of which there are %d", thousands(s.Class), s.Groups))
+	}
 	t.row("each node", fmt.Sprintf("%d cores, %s of memory, %s of fast disk for each year that messages are kept", s.Cores, humanBytes(s.MemoryBytes), humanBytes(s.DiskBytes)))
-	t.row("failover", fmt.Sprintf("%d of these cores and %s of this memory are headroom for a failed node's users", s.FailoverCores, humanBytes(s.FailoverMemoryBytes)))
+	if !c.NoRedundancy {
+		t.row("failover", fmt.Sprintf("%d of these cores and %s of this memory are headroom for a failed node's users", s.FailoverCores, humanBytes(s.FailoverMemoryBytes)))
+	}
 	t.row("load", fmt.Sprintf("%s clients, %.1f messages a second in the busiest hour", thousands(s.Sessions), s.Messages))
 	t.row("archive", humanBytes(s.ArchiveBytes)+" per node "+c.Storage.period(c.Storage.RetentionDays))
 	if s.ComplianceBytes > 0 {
@@ -143,7 +155,7 @@ func (c *sizeCmd) Run(a *app) error {
 	for _, w := range s.Warnings {
 		fmt.Fprintln(a.out, "warning:", w)
 	}
-	fmt.Fprintln(a.out, "\nEstimated from a failover of 12,500 users (docs/chaos.md), for 50 % CPU load in the busiest hour and all clients back within 30 seconds. Measure your hardware with musterbench scale.")
+	fmt.Fprintln(a.out, "\n"+basis)
 	return nil
 }
 
@@ -175,6 +187,9 @@ func (c *sizeCmd) size() size {
 	s.FailoverMemoryBytes = int64(clients * float64(costs.peakMiB-costs.steadyMiB) * (1 << 20))
 	memory := baseMemory + clients*float64(costs.peakMiB)*(1<<20) + users*float64(c.Contacts)*contactMemory
 	s.MemoryBytes = int64(math.Ceil(memory/(1<<30))) << 30
+	if c.NoRedundancy {
+		c.sizeStandalone(&s, costs, reached)
+	}
 	s.DiskBytes = int64(min(users*c.MessagesPer*busyHours*messageBytes*costText, maxSizeResult))
 	s.storageSize = c.Storage.storage(s.DiskBytes)
 	if c.Witness {
@@ -195,8 +210,15 @@ func (c *sizeCmd) warnings(s size, inGroup int) (all []string) {
 		}
 	}
 	limit("users", c.Users, maxClusterUsers)
-	if c.Users <= maxClusterUsers {
+	switch {
+	case c.Users > maxClusterUsers:
+	case c.NoRedundancy:
+		limit("users of a node", inGroup, standaloneUsers)
+	default:
 		limit("users of a group", inGroup, s.Class)
+	}
+	if c.NoRedundancy && s.Nodes == 2 {
+		all = append(all, "both of two nodes are needed for a quorum, so the failure of either stops all users; add a third node or a witness")
 	}
 	if s.Nodes > maxClusterNodes {
 		all = append(all, fmt.Sprintf("a cluster has %d nodes at most", maxClusterNodes))

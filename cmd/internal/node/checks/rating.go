@@ -1,20 +1,24 @@
 package checks
 
 import (
+	"slices"
+
 	"muster/monitor"
 	"muster/monitor/health"
 )
 
-// A node is rated for ratedUsers, and for twice as many while it also serves those of a failed node.
+// A node with a backup is rated for ratedUsers, so that it can also serve those of a failed node. Without redundancy it
+// is rated for twice as many.
 const ratedUsers = 12_500
 
 var ruleRating = health.Declare(health.Rule{Name: "node-rating", Group: health.Nodes, Severity: health.Warning, Page: nodePage,
 	Failed: "%s is the home node of %d users, more than it is rated for", Problem: "The node, or its backup node after a failover, can be overloaded.",
-	Cause: "Users stay on their home node when nodes are added, as after a restore.", Fix: "Run muster assign rebalance. If the users are evenly assigned, add a node."})
+	Cause: "A node is rated for 12,500 users with high availability, and for 25,000 without. Users stay on their home node when nodes are added, as after a restore.",
+	Fix:   "Run muster assign rebalance. If the users are evenly assigned, add a node."})
 
-// Rating reports the nodes that have more users than their rating. If the cluster has too few nodes for that, a node may
-// have a quarter more than an even share, up to the rating for a failover.
-func Rating(nodes []monitor.NodeAvailability) (all []health.Result) {
+// Rating reports the nodes that have more users than their rating. If the cluster has too few nodes for that, a node
+// with a backup may have a quarter more.
+func Rating(facts monitor.HAFacts, nodes []monitor.NodeAvailability) (all []health.Result) {
 	users, serving := 0, 0
 	for _, n := range nodes {
 		if !n.Witness {
@@ -22,9 +26,12 @@ func Rating(nodes []monitor.NodeAvailability) (all []health.Result) {
 		}
 	}
 
-	share := users / max(serving, 1)
-	most := max(ratedUsers, min(share+share/4, 2*ratedUsers))
+	share := min(users/max(serving, 1), ratedUsers)
 	for _, n := range nodes {
+		most := 2 * ratedUsers
+		if serving > 1 && slices.ContainsFunc(facts.Nodes, func(f monitor.HANode) bool { return f.Name == n.Node && f.HA }) {
+			most = max(ratedUsers, share+share/4)
+		}
 		if n.Users > most {
 			all = append(all, ruleRating.Result(false, n.Node, n.Users))
 		}

@@ -54,7 +54,7 @@ func (o *Operator) checkCluster(ctx context.Context, user jid.JID, password stri
 	}
 	results, list := checks.Redundancy(s), []health.Check{checks.Users(o.p.State, o.p.Directory)}
 	facts := HAFacts(o.p.State, o.p.Liveness())
-	results = slices.Concat(results, checks.Failovers(facts, s.HA.Nodes), checks.Rating(s.HA.Nodes), checks.Authorities(o.p.State, time.Now()), checks.DomainSettings(o.p.State))
+	results = slices.Concat(results, checks.Failovers(facts, s.HA.Nodes), checks.Rating(facts, s.HA.Nodes), checks.Authorities(o.p.State, time.Now()), checks.DomainSettings(o.p.State))
 	if o.p.CheckNetwork {
 		list = append(list, checks.Network(s.Nodes, s.Status.Domains)...)
 		if !user.IsZero() {
