@@ -52,6 +52,7 @@ func (s *service) Start(context.Context) error {
 	}
 	s.run.Store(r)
 	s.inherited()
+	s.phone.WatchMailboxes()
 	r.wg.Go(func() { s.askGateways(r) })
 	r.wg.Go(func() {
 		tick := time.NewTicker(ageEvery)

@@ -194,6 +194,7 @@ func open(n *edges.Node, openMedia softphone.OpenMedia) (monitor.Service, error)
 		s.inherited()
 		s.jobs.Enqueue(s.guard, func() { s.presence.Withdraw(s.isRevoked) })
 		s.gateways.changed()
+		s.phone.ReviewMailboxes()
 	})
 	return s, nil
 }
@@ -217,6 +218,7 @@ func (s *service) Changes(all []fsm.Change) {
 	for _, c := range all {
 		if c.Table == config.SettingTable || c.Table == user.Table && (c.Before == nil || c.After == nil) {
 			s.gateways.changed()
+			s.phone.ReviewMailboxes()
 			return
 		}
 	}

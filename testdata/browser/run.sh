@@ -54,9 +54,9 @@ install_slixmpp() {
 IDP_PACKAGES=(simplesamlphp php-cli php-xml php-mbstring openssl)
 DESKTOP_PACKAGES=(webkit2gtk-driver gajim xvfb xdotool dbus-daemon)
 if [ "${SOFTPHONE:-}" = only ]; then
-	packages kamailio kamailio-tls-modules baresip-core sip-tester firefox-esr
+	packages kamailio kamailio-tls-modules kamailio-presence-modules kamailio-sqlite-modules baresip-core sip-tester firefox-esr
 	[ "${1:-}" != --install ] || exit 0
-	ONLY='chat-softphone softphone'
+	ONLY='chat-softphone softphone softphone-voicemail'
 fi
 if [ "${1:-}" = --install ]; then
 	packages firefox-esr libnss3-tools profanity tmux slapd ldap-utils postgresql "${IDP_PACKAGES[@]}" "${DESKTOP_PACKAGES[@]}"

@@ -68,7 +68,8 @@ type Gateway struct {
 
 	draining     atomic.Bool
 	stopping     atomic.Bool
-	mediaFailure atomic.Pointer[failure] // of the last call
+	mediaFailure atomic.Pointer[failure]   // of the last call
+	mailboxes    atomic.Pointer[mailboxes] // nil while the edge is stopped
 
 	mu    sync.Mutex
 	calls map[softphone.Key]*call // until their dialogs are gone
@@ -176,6 +177,10 @@ func (g *Gateway) EndRevoked(revoked func(grant string) bool) {
 
 // Stop ends all calls, because their audio passes through this node. done must be called when the listeners are closed.
 func (g *Gateway) Stop() (done func()) {
+	if subscriptions := g.mailboxes.Swap(nil); subscriptions != nil {
+		subscriptions.agenda.Stop()
+	}
+
 	g.stopping.Store(true)
 	all := g.all()
 	for _, c := range all {

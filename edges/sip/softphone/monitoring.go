@@ -115,6 +115,9 @@ func (g *Gateway) Test(ctx context.Context) (steps []operation.Step, unverified 
 	if live.Bool(setCallWithPrefix) && live.String(setLinePrefix) == "" {
 		require("calling number", false, "", "softphone.call_with_prefix has no effect; set softphone.line_prefix")
 	}
+	if all := g.mailboxes.Load(); all != nil && all.summary() != "" {
+		require("voicemail", true, all.summary(), "") // a PBX may send unsolicited notifications instead
+	}
 
 	results, responds := leg.TestTrunks(ctx, g.host, live, &g.trunks, flows)
 	names := g.testHostNames(flows)

@@ -8,6 +8,7 @@ import (
 
 	"github.com/emiago/sipgo/sip"
 
+	"muster/edges/sip/dialog"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/internal/model/softphone"
@@ -15,27 +16,45 @@ import (
 
 const summaryType = "application/simple-message-summary"
 
-// voicemailNotified takes an unsolicited NOTIFY with the state of a line's mailbox, as CUCM sends it.
+// voicemailNotified takes a NOTIFY with the state of a line's mailbox: of a subscription, or unsolicited as CUCM sends it.
 func (g *Gateway) voicemailNotified(q *stack.Request) (*sip.Response, func()) {
-	v, ok := parseSummary(q.Body())
-	switch {
-	case !q.Trusted:
-		return wire.Respond(q.Request, sip.StatusForbidden, "Not A Trunk"), nil
-	case wire.Token(q, "Content-Type") != summaryType:
-		return wire.With(wire.Respond(q.Request, sip.StatusUnsupportedMediaType, "Unsupported Media Type"), "Accept", summaryType), nil
-	case !ok:
-		return wire.Respond(q.Request, sip.StatusBadRequest, "Bad Message Summary"), nil
+	if m := g.subscribed(q); m != nil {
+		return m.notified(q), nil
 	}
+	if !q.Trusted {
+		return wire.Respond(q.Request, sip.StatusForbidden, "Not A Trunk"), nil
+	}
+
 	line, _ := g.lineOf(q.Recipient.User)
+	if line == "" && q.To().Params.Has("tag") { // a subscription from before a restart
+		return dialog.Unknown(q.Request), nil
+	}
 	if line == "" {
 		line, _ = g.lineOf(q.To().Address.User)
 	}
+
+	if refusal := g.storeSummary(q, line); refusal != nil {
+		return refusal, nil
+	}
+	return wire.Respond(q.Request, sip.StatusOK, "OK"), nil
+}
+
+// storeSummary stores the message summary in a NOTIFY, or returns the response that refuses it.
+func (g *Gateway) storeSummary(q *stack.Request, line string) *sip.Response {
+	v, ok := parseSummary(q.Body())
+	switch {
+	case wire.Token(q, "Content-Type") != summaryType:
+		return wire.With(wire.Respond(q.Request, sip.StatusUnsupportedMediaType, "Unsupported Media Type"), "Accept", summaryType)
+	case !ok:
+		return wire.Respond(q.Request, sip.StatusBadRequest, "Bad Message Summary")
+	}
+
 	ctx, cancel := context.WithTimeout(context.Background(), stack.HandlerTimeout)
 	defer cancel()
 	if err := g.sw.SetVoicemail(ctx, line, v); err != nil {
-		return wire.Refuse(q.Request, err), nil
+		return wire.Refuse(q.Request, err)
 	}
-	return wire.Respond(q.Request, sip.StatusOK, "OK"), nil
+	return nil
 }
 
 var messageCounts = regexp.MustCompile(`^(\d{1,9})\s*/\s*(\d{1,9})\b`)

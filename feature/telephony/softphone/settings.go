@@ -35,7 +35,7 @@ var (
 		"Send emergency calls to the SIP trunk, regardless of number patterns and call limits. No location is sent, so responders may be directed to the address of the user's line.")
 
 	setPilot = config.String("softphone.voicemail_pilot", "", checkNumber, config.Cluster,
-		"Voicemail pilot number, which the web chat's voicemail button dials. All softphone users may call it. Empty: no button.")
+		"Voicemail pilot number, which the web chat's voicemail button dials. All softphone users may call it, and Muster subscribes to their message counts at the trunk. Empty: no button and no subscriptions.")
 )
 
 func checkPatterns(text string) error {

@@ -7,13 +7,15 @@ import (
 	"strconv"
 
 	private "muster/feature/clients/private/state"
+	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/softphone"
 	"muster/router/stanza"
 )
 
-// A PBX reports a mailbox only when it changes, so its state must be durable. It is an element of the user's private XML
+// A PBX may report a mailbox only when it changes, so its state must be durable. It is an element of the user's private XML
 // storage, and follows the account like the others.
 
 const voicemailElement = "voicemail"
@@ -26,6 +28,25 @@ func (f *Feature) voicemail(u jid.JID) (v softphone.Voicemail) {
 		v.Old, _ = strconv.Atoi(el.Attr("old"))
 	}
 	return v
+}
+
+// Mailboxes implements softphone.Switch.
+func (f *Feature) Mailboxes() map[string]bool {
+	if isolated, _ := f.r.Isolated(); isolated || f.r.Live().String(setPilot) == "" {
+		return nil
+	}
+
+	lines := map[string]bool{}
+	for _, key := range fsm.Keys(f.r.State(), user.Table, nil) {
+		u, _ := jid.Parse(string(key)) // the zero JID has no line
+		if home, ok := f.r.HomeOf(u); !ok || home.Node != f.r.Node() {
+			continue
+		}
+		if p, refusal := f.authorize(u); refusal == nil {
+			lines[p.lines[0].Trunk] = true
+		}
+	}
+	return lines
 }
 
 // SetVoicemail implements softphone.Switch.

@@ -185,6 +185,8 @@ type Switch interface {
 	// Flush waits until all signals have been sent.
 	Flush(context.Context)
 
+	// Mailboxes returns the lines of this node's softphone users; none if the site has no voicemail pilot.
+	Mailboxes() map[string]bool
 	// SetVoicemail stores the state of a line's mailbox. Fault: NotFound if no user has the line.
 	SetVoicemail(ctx context.Context, line string, v Voicemail) error
 }
