@@ -7,6 +7,7 @@
 #   SSO=only testdata/browser/run.sh    tests only single sign-on, with SimpleSAMLphp; SSO=keycloak: with Keycloak (needs Java and Maven)
 #   RESTORE=only testdata/browser/run.sh  tests only a legal hold across a restore, with PostgreSQL
 #   SOFTPHONE=only testdata/browser/run.sh  tests the softphone instead, with Kamailio and baresip
+#   GALENE=DIR ONLY=chat-galene testdata/browser/run.sh  tests meetings with the Galène that was built from its source in DIR
 #   CISCO=only testdata/browser/run.sh  tests only the migration from Cisco IM and Presence; DEB=FILE installs that package for it
 #   ONLY=demo testdata/browser/run.sh   tests only the demo of make run DEMO=1; SHOTS=DIR saves screenshots of its steps
 #   testdata/browser/run.sh DIR         takes the pictures of the operator guide instead, into DIR, those of the chat into DIR/../chat,
