@@ -330,6 +330,16 @@ try {
     await check(tab);
     await tab.click("#tab-chats");
   };
+  const personal = () => answer(own, xml("directory", "urn:muster:directory:0"));
+  const inDirectory = (check) => contacts((tab) => tab.press("personal-directory").then(() => check(tab)));
+  await immediate("save-personal", {
+    prepare: inDirectory((tab) => tab.press("edit-personal").then(() => tab.fill("#personal-display-name", "Taxi")).then(() => tab.fill("#personal-work-phone", "555 0100"))),
+    run: (tab) => tab.submit("save-personal"), done: matches(personal, /Taxi.*555 0100/), shown: inDirectory((tab) => tab.has(".personal-ways", "555 0100")),
+  });
+  await immediate("delete-personal-now", {
+    prepare: inDirectory((tab) => tab.click(".personal-directory [data-do=edit-personal]").then(() => tab.press("delete-personal"))),
+    done: matches(personal, /Taxi/, false), shown: inDirectory((tab) => tab.has("#sheet", "Keep the phone numbers")),
+  });
   await immediate("save-group", {
     prepare: contacts((tab) => tab.click(".new-group").then(() => tab.fill("#group-name", "Ward")).then(() => tab.click(`#sheet [value="${ben.jid}"]`))),
     run: (tab) => tab.submit("save-group"), done: matches(entry(ben), /Ward/), shown: contacts((tab) => tab.has("[data-group=Ward]")),

@@ -12,7 +12,8 @@ const local = `absence add-people all-files allow attach block cancel card chat-
   moderate more-mentions more-results more-rooms new-conversation occupants on-phone password pick pins presence quiet-hours react react-any reactors reload
   reload-now remove-member retract revoke-webhook room-settings saved search search-again search-here search-on search-stop settings shortcuts show show-pin
   show-saved stay-active test-alert theme to to-mention to-unread toggle-group topic unfriend view webhooks
-  announcement-settings ask-acknowledgement broadcast department group-card missing show-request`;
+  announcement-settings ask-acknowledgement broadcast department group-card missing show-request
+  delete-personal edit-personal personal-directory`;
 
 /** They need a service or a state of their own, and are not taken through a cut network. The key is the script for their feature. */
 const elsewhere = {

@@ -1,6 +1,6 @@
 // Package jabber serves what Cisco Jabber asks the EPAS SOAP service for after its login: configuration from the user's
 // service profile, contacts, access lists and preferences. It also manages local service profiles, verifies CUCM's access
-// tokens and traces Jabber's logins.
+// tokens and traces Jabber's logins. The web chat shares the non-presence contacts.
 //
 // Callers: the web services edge, which authenticates every request, and package auth. Invariants: roster changes pass
 // through the same filters as those of an XMPP client; no service account password is handed to clients; an access token
@@ -67,6 +67,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	reg.OnCall(askSpend, f.spend)
+	reg.HandleIQ(router.Account, nsDirectory, "directory", handleDirectory)
 
 	f.uds = router.Part[UDS](reg.Env())
 	f.router.Soft().OnChange(f.owners.changed)

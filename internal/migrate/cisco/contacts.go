@@ -11,6 +11,7 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"muster/internal/format/contactcard"
 	"muster/internal/format/xmltree"
 	"muster/internal/migrate"
 )
@@ -117,9 +118,11 @@ func (im *Import) addContact(where, record string, lists contactLists) {
 		if start[3] != "" {
 			card = strings.ReplaceAll(card, `""`, `"`)
 		}
-		contact, dropped := readVCard(card)
-		for _, property := range dropped {
-			im.warn(migrate.NonPresence, user+" ("+id+")", "a contact has no field for the vCard property "+property+", or for a further one")
+		contact, rest := contactcard.Read(card)
+		for _, line := range rest {
+			if property := contactcard.Property(line); !slices.Contains([]string{"UID", "REV", "PRODID"}, property) {
+				im.warn(migrate.NonPresence, user+" ("+id+")", "a contact has no field for the vCard property "+property+", or for a further one")
+			}
 		}
 		if strings.Contains(id, "@") && contact.Child("uri") == nil {
 			contact.Add(xmltree.Text("uri", id))

@@ -16,6 +16,7 @@ import { MentionsButton } from './mentions-dialog.tsx';
 import { useContainer } from './mount.tsx';
 import { newConversation } from './new-conversation.tsx';
 import { ownPresence } from './person.tsx';
+import { PersonalDirectoryButton } from './personal-directory.tsx';
 import { needsInstallation, PhoneDialog } from './phone-dialog.tsx';
 import { Requests } from './requests.tsx';
 import { openDirectory } from './room-directory.tsx';
@@ -70,6 +71,7 @@ function Lists() {
     <div class="list-body" id="list-body" role="tabpanel" aria-labelledby={`tab-${tab}`} tabIndex={-1}>
       <Requests />
       {tab === 'chats' ? <ChatList {...chats} ranges={ranges} /> : <ContactList ranges={ranges} />}
+      {tab === 'contacts' && s.ready && <PersonalDirectoryButton />}
     </div>
   </>;
 }
