@@ -21,6 +21,8 @@ import { currentSession } from './views/session.ts';
 import { Sidebar } from './views/sidebar.tsx';
 import { applyTheme } from './views/theme.ts';
 import { UpgradeOffer } from './views/upgrade-offer.tsx';
+import { openXMPPLink } from './views/xmpp-links.tsx';
+import { isXMPPLink } from './xmpp-uri.ts';
 
 replaceMoveBefore();
 awaitInstallPrompt();
@@ -28,7 +30,7 @@ applyTheme();
 currentSession.subscribe((s) => { (document.querySelector('#chat') as HTMLElement).hidden = !s; });
 startRouter();
 onRoute(({ unjoined }) => { if (unjoined) followRoomLink(unjoined); });
-onMessageLink((fragment) => attempt(() => openMessageLink(fragment)));
+onMessageLink((fragment) => attempt(() => (isXMPPLink(fragment) ? openXMPPLink(fragment) : openMessageLink(fragment))));
 startCard();
 startDialogs();
 startKeyboard();

@@ -2,6 +2,7 @@
 
 import { effect } from '@preact/signals';
 import { linkPrefix } from '../message-references.ts';
+import { isXMPPLink } from '../xmpp-uri.ts';
 import { currentSession, useSession } from './session.ts';
 import type { Conversation } from '../model.d.ts';
 
@@ -30,14 +31,14 @@ function fragment(): string {
   try { return decodeURIComponent(location.hash.slice(1)); } catch { return ''; }
 }
 
-/** Sets the function that opens links to messages. */
+/** Sets the function that opens links to messages, and xmpp: links. */
 export function onMessageLink(open: (fragment: string) => void): void { openLink = open; }
 
 /** The open conversation stays until the linked message is found. */
 function followMessageLink(open: Conversation | null) {
-  const { hash } = location;
+  const target = isXMPPLink(fragment()) ? fragment() : location.hash;
   history.replaceState(null, '', open ? link(open.jid) : location.pathname + location.search);
-  openLink?.(hash);
+  openLink?.(target);
 }
 
 /** Opens the conversation that the URL names. */
@@ -45,7 +46,7 @@ export function route(jumping = false): void {
   const s = currentSession.peek();
   let jid = fragment(), unjoined: string | undefined;
   if (!s || jid === 'write' || jid === 'talk') return; // targets of the skip link
-  if (location.hash.startsWith(linkPrefix)) {
+  if (location.hash.startsWith(linkPrefix) || isXMPPLink(jid)) {
     postponed = !s.ready;
     if (s.ready) followMessageLink(s.open);
     return;

@@ -13,6 +13,7 @@ import { LoginsDialog } from './logins-dialog.tsx';
 import { PhoneDialog } from './phone-dialog.tsx';
 import { showDone } from './progress.tsx';
 import { useSession } from './session.ts';
+import { LinkHandlerButton } from './xmpp-links.tsx';
 import type { Session } from '../model.d.ts';
 
 /** The middle of an image, as a square JPEG. */
@@ -163,6 +164,7 @@ export function SettingsDialog() {
       </section>
       <section><Language /></section>
       <section><button class="button" data-do="on-phone" onClick={() => openDialog(<PhoneDialog />)}>{tr`Use on your phone`}</button></section>
+      <LinkHandlerButton />
       <section><h3>{tr`Connection`}</h3><Connection /></section>
       <section><button class="button" data-do="logins" onClick={() => openDialog(<LoginsDialog />)}>{tr`Your logins`}</button></section>
       <BlockedUsers />
