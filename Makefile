@@ -128,7 +128,7 @@ browser-test: build ## Test the console and web chat in headless Chromium (insta
 	testdata/browser/run.sh
 
 call-test: build ## Test web chat calls in Chromium and Firefox: direct, relayed and through kill -9
-	ONLY='chat-calls-firefox chat-calls' testdata/browser/run.sh
+	ONLY='chat-calls-firefox chat-calls chat-group-calls' testdata/browser/run.sh
 
 softphone-test: build ## Test the softphone: Chromium and baresip call each other through Kamailio (installs them)
 	SOFTPHONE=only testdata/browser/run.sh

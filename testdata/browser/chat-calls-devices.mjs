@@ -82,7 +82,7 @@ export async function receives({ page }, width) {
 
 /** @type {(...args: Parameters<typeof device>) => Promise<object>} */
 export async function callDevice(browser, user, options) {
-  const d = await device(browser, user, { ...options, prepare: instrument });
+  const d = await device(browser, user, { prepare: instrument, ...options });
   const press = (action) => d.click(`[data-do=call-${action}]`);
   const state = (name) => d.wait((s) => (document.querySelector(".call")?.dataset.state ?? "ended") === s, name); // a logout removes the panel
   /** @param {string | null} reported replaces the connection's state */

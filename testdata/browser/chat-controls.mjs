@@ -18,6 +18,7 @@ const local = `absence add-people all-files allow attach block cancel card chat-
 /** They need a service or a state of their own, and are not taken through a cut network. The key is the script for their feature. */
 const elsewhere = {
   "chat-calls": "call-answer call-answer-video call-back call-dismiss call-end call-free call-video call-voice",
+  "chat-group-calls": "group-answer group-answer-video group-decline group-dismiss group-join group-leave group-meeting group-video group-voice",
   "chat-links": "handle-links",
   "chat-softphone": "call-complete call-swap connect-calls consult dial voicemail",
   "chat-webhooks": "create-webhook revoke-webhook-now",

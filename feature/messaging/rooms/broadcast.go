@@ -35,7 +35,7 @@ func (r *room) discloses(o *occupant) bool { return r.config.Broadcast&o.role.bi
 
 // broadcasts reports whether an occupant's presence should be broadcast.
 func (r *room) broadcasts(o *occupant) bool {
-	return r.discloses(o) && (!r.large || o.role == moderator)
+	return r.discloses(o) && (!r.large || o.role == moderator || o.inCall())
 }
 
 func (r *room) setBroadcast(o *occupant, on bool) {

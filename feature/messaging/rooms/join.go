@@ -95,7 +95,7 @@ func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error 
 	case have == nil && who.affiliation < state.Admin && len(r.occupants) >= r.capacityFor(who.affiliation == state.Member):
 		return stanza.NewError(stanza.ServiceUnavailable, "the room is full")
 	}
-	return nil
+	return r.refuseCall(p, have, r.joinRole(who))
 }
 
 // capacity is how many may be in the room.

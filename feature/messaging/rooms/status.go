@@ -21,10 +21,14 @@ func (a appearance) equal(b appearance) bool {
 	return a.address == b.address && bytes.Equal(a.status, b.status)
 }
 
-// appearance chooses the most recent status, and the address of the device that joined first.
+// appearance is that of the device in the room's call, or else the most recent status with the address of the device
+// that joined first.
 func (o *occupant) appearance() appearance {
 	if len(o.seats) == 0 {
 		return appearance{address: o.user}
+	}
+	if s := o.callSeat(); s != nil {
+		return appearance{address: s.jid, status: s.status}
 	}
 
 	latest := slices.MaxFunc(o.seats, func(a, b *seat) int { return cmp.Compare(a.updated, b.updated) })
@@ -40,6 +44,7 @@ func (r *room) setStatus(s *seat, status []byte) (changed bool) {
 
 	s.status = status
 	s.updated = r.nextChange().Serial
+	s.takeCallOver()
 
 	return !before.equal(s.who.appearance())
 }

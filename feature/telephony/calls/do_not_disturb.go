@@ -115,7 +115,7 @@ func release(c *router.Ctx, caller jid.JID, id string, retract bool) {
 // A caller who may not see the user's presence gets the error for an offline device.
 func (f *Feature) declineDirect(c *router.Ctx, p *stanza.Packet, s jingle.Signal) router.Verdict {
 	at := c.SessionByResource(p.To.Resource)
-	if at == nil || at.Attr(proceededAttr) == proposalName(p.From, s.ID) {
+	if at == nil || at.Attr(proceededAttr) == proposalName(p.From, s.ID) || joinedGroupCall(at, p) {
 		return router.Pass
 	}
 	f.archiveMissed(c, p.From, s)

@@ -24,6 +24,8 @@ const (
 
 // filterOut checks a client's signaling. Messages are observed later, when they have passed the admission filters.
 func (f *Feature) filterOut(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+	noteGroupCall(c, p)
+
 	s, ok := jingle.Read(p)
 	if !ok {
 		return nil

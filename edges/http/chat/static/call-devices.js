@@ -31,6 +31,7 @@ export class CallDevices {
   #requests = { microphone: 0, camera: 0, screen: 0 };
   #released = false;
   #held = false;
+  #holders = 1;
 
   /**
    * @param {Partial<Record<Source, string>>} preferred device IDs
@@ -95,7 +96,21 @@ export class CallDevices {
 
   get #audible() { return !this.muted && !this.#held; }
 
+  /** @param {() => void} changed lets a second call use the devices, until both have released them */
+  share(changed) {
+    const first = this.changed;
+    this.#holders++;
+    this.changed = () => {
+      first();
+      changed();
+    };
+    return this;
+  }
+
   release() {
+    this.#holders--;
+    if (this.#holders > 0) return;
+
     this.#released = true;
     for (const source of /** @type {Source[]} */ (['microphone', 'camera', 'screen'])) this.stop(source);
   }

@@ -22,6 +22,12 @@ const identityTimeout = 3000; // ms; without an answer, video is added as for an
 /** The web chat's name in service discovery. */
 export const clientName = 'Muster chat';
 
+/** @type {(stream: any, device: string) => Promise<boolean>} */
+export const isWebChat = async (stream, device) => {
+  const answer = await stream.request('get', xml`<query xmlns='${ns.info}'/>`, device, identityTimeout).catch(() => undefined);
+  return children(child(answer, 'query'), 'identity').some((el) => el.getAttribute('name') === clientName);
+};
+
 /** @type {(reason: string) => unknown} */
 const because = (reason) => (reason === 'tie-break' ? [because('expired'), xml`<tie-break/>`] : xml`<reason xmlns='${ns.jingle}'><${reason}/></reason>`);
 
@@ -206,7 +212,7 @@ export class Call {
       if (action !== 'proceed' || !resource(from)) return;
       this.channel.peer = from;
       this.#connect();
-      this.media?.initiate(this.video, !this.video && !this.gateway && this.#peerIsWebChat());
+      this.media?.initiate(this.video, !this.video && !this.gateway && isWebChat(this.session.stream, from));
     } else if (from === this.channel.peer && (action === 'finish' || (action === 'retract' && !this.outgoing))) {
       this.close(action === 'finish' && this.state !== 'ringing' ? this.explain(reason, failure) : '');
     }
@@ -282,11 +288,6 @@ export class Call {
     this.#enter('connecting', this.connectTimeout, () => this.end('failed-transport'));
     this.#createMedia();
     this.#tracksChanged();
-  }
-
-  async #peerIsWebChat() {
-    const answer = await this.session.stream.request('get', xml`<query xmlns='${ns.info}'/>`, this.channel.peer, identityTimeout).catch(() => undefined);
-    return children(child(answer, 'query'), 'identity').some((el) => el.getAttribute('name') === clientName);
   }
 
   /** No message tells a device that another one answered first, so it asks the caller. */

@@ -1,9 +1,11 @@
 // The calls of a session: decides what rings, and routes stanzas to them.
 //
 // A page has up to two calls, if one is a telephone call. The second one rings or is on hold, so the parties never hear each other.
+// A group call leaves room for no other.
 
 import { Call } from './call.js';
 import { readCall, ringTimeout } from './call-log.js';
+import { GroupCalls } from './group-calls.ts';
 import { JingleChannel, acknowledge } from './jingle-channel.js';
 import { readContents } from './jingle-sdp.js';
 import { unacceptable } from './jingle-session.js';
@@ -39,6 +41,8 @@ export class Calls {
     this.session = session;
     /** @type {Softphone} */
     this.softphone = new Softphone(session);
+    /** @type {GroupCalls} */
+    this.group = new GroupCalls(session);
   }
 
   /** The calls that have not ended. */
@@ -50,16 +54,19 @@ export class Calls {
   /** The call that the user hears, unless it is on hold. */
   get active() { return this.live.at(0); }
 
+  /** Whether there is a call of any kind. */
+  get engaged() { return !!(this.active ?? this.group.active); }
+
   /** The active call, or else one that has ended. */
   get latest() { return this.listed.at(0) ?? this.#all.at(0); }
 
   get ringing() { return this.live.find((call) => call.state === 'ringing'); }
 
   /** Whether there is room for a telephone call. */
-  get lineFree() { return this.live.length < 2 && this.live.every((call) => call.since > 0); }
+  get lineFree() { return !this.group.active && this.live.length < 2 && this.live.every((call) => call.since > 0); }
 
   /** @type {(jid: string) => boolean} Whether the calls in progress leave room to call a JID. */
-  hasRoomFor(jid) { return isPhone(jid) ? this.lineFree : !this.active; }
+  hasRoomFor(jid) { return isPhone(jid) ? this.lineFree : !this.engaged; }
 
   /** @type {(jid: string) => boolean} */
   canCall(jid) { return this.#canRing(jid) && (!isPhone(jid) || (this.softphone.usable && !!numberOf(jid))); }
@@ -131,6 +138,7 @@ export class Calls {
 
   /** The user logs out or closes the page. An incoming call keeps ringing on the other devices. */
   leave() {
+    this.group.leave();
     for (const call of this.live) {
       if (call.state === 'ringing') call.close(); else call.hangUp();
     }
@@ -143,6 +151,7 @@ export class Calls {
     const call = this.ringing;
     this.#connectedAt = Date.now();
     for (const each of this.live) each.reconnected();
+    this.group.active?.reconnected();
     if (!this.enabled) this.loadPolicy(); // otherwise each call reads it
     if (this.softphone.allowed) this.softphone.load(); // a report of voice messages may have been missed
     if (!call) return;
@@ -166,6 +175,7 @@ export class Calls {
     const from = el.getAttribute('from') ?? this.session.me, signal = readCall(el), error = child(el, 'error');
     if (error && error.getAttribute('type') !== 'wait') this.active?.bounced(el.getAttribute('id'), textOf(error, 'text', ns.stanzas));
     this.softphone.message(el);
+    this.group.message(el);
     if (!signal) return;
     if (signal.action === 'propose') {
       if (!child(el, 'x', ns.mucUser)) await this.#proposed(from, signal, stamp(el));
@@ -180,6 +190,8 @@ export class Calls {
 
   /** @param {Element} iq with a Jingle action */
   request(iq) {
+    if (this.group.request(iq)) return;
+
     const { stream } = this.session;
     const jingle = child(iq, 'jingle'), from = iq.getAttribute('from') ?? '', id = jingle?.getAttribute('sid');
     const call = this.#find(id, from);
@@ -264,7 +276,7 @@ export class Calls {
     const crossed = !!own && !call.gateway && own.jid === call.jid && ['starting', 'calling'].includes(own.state);
     // An automatic response would tell a stranger that the user is online.
     const trusted = call.gateway || !isExternal(call.jid) || ['from', 'both'].includes(session.people.roster.get(call.jid)?.subscription);
-    const busy = !!own && !(this.softphone.callWaiting && this.lineFree && (own.gateway || call.gateway));
+    const busy = this.engaged && !(this.softphone.callWaiting && this.lineFree && (own?.gateway || call.gateway));
     this.#remember(from, id);
     call.duty = duty;
     call.ring(offer);
@@ -272,7 +284,7 @@ export class Calls {
     if (crossed) own.end('tie-break');
     else if (own?.channel.peer === from && own.state === 'reconnecting') own.end('connectivity-error');
     else if (busy || session.mood === 'dnd') {
-      if (offer || (own && trusted)) call.end('busy'); else call.close();
+      if (offer || (this.engaged && trusted)) call.end('busy'); else call.close();
       return;
     }
     this.#all = [...this.live, call];

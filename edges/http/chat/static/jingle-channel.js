@@ -24,8 +24,10 @@ export class JingleChannel {
    * @param {any} stream
    * @param {string} sid
    * @param {string} peer full JID
+   * @param {{room: string, own: string}} [group] the room of a group call (XEP-0272), and the JID by which the peer knows this device
    */
-  constructor(stream, sid, peer) {
+  constructor(stream, sid, peer, group) {
+    this.group = group;
     this.stream = stream;
     this.sid = sid;
     this.peer = peer;
@@ -42,7 +44,9 @@ export class JingleChannel {
     for (;;) {
       const content = (!this.closed || action === 'session-terminate') && body();
       if (content === false) return undefined;
-      const jingle = xml`<jingle xmlns='${ns.jingle}' action='${action}' sid='${this.sid}'${role && xml` ${role}='${this.stream.jid}'`}>${content}</jingle>`;
+      const party = role && xml` ${role}='${this.group?.own ?? this.stream.jid}'`;
+      const muji = role && this.group && xml`<muji xmlns='${ns.muji}' room='${this.group.room}'/>`;
+      const jingle = xml`<jingle xmlns='${ns.jingle}' action='${action}' sid='${this.sid}'${party}>${content}${muji}</jingle>`;
       const id = crypto.randomUUID(); // a third party cannot guess it to forge the response
       const error = await this.stream.request('set', jingle, this.peer, timeout, id).then(() => undefined, (/** @type {unknown} */ e) => e);
       if (!error || !(error.type === 'wait' || temporary.includes(error.condition)) || !--attempts || this.stream.state === 'ended') return error;

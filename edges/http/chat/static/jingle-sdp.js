@@ -23,7 +23,7 @@ const nsGroup = 'urn:xmpp:jingle:apps:grouping:0';
 const nsICE = 'urn:xmpp:jingle:transports:ice-udp:1';
 const nsDTLS = 'urn:xmpp:jingle:apps:dtls:0';
 
-export const jingleFeatures = [ns.jingle, ns.calls, ns.rtp, 'urn:xmpp:jingle:apps:rtp:audio', 'urn:xmpp:jingle:apps:rtp:video', nsICE, nsDTLS,
+export const jingleFeatures = [ns.jingle, ns.calls, ns.muji, ns.callInvites, ns.rtp, 'urn:xmpp:jingle:apps:rtp:audio', 'urn:xmpp:jingle:apps:rtp:video', nsICE, nsDTLS,
   nsFeedback, nsExtension, 'urn:ietf:rfc:5576', 'urn:ietf:rfc:5888'];
 
 const maxSources = 8; // of a content, which has one track

@@ -8,6 +8,7 @@
 // Only an offer changes the receiver's credentials, so repeated and simultaneous restarts converge.
 
 import { answerTo, fromSDP, isBundled, readContents, toSDP, writeBundle, writeContent, writeTransport } from './jingle-sdp.js';
+import { limitSender } from './video-limits.ts';
 import { children, ns, xml } from './xml.js';
 
 /** @import { JingleChannel } from './jingle-channel.js' */
@@ -62,6 +63,8 @@ export class JingleSession {
   #candidates = [];
   /** @type {Record<Media, MediaStreamTrack | undefined>} */
   #tracks = { audio: undefined, video: undefined };
+  /** @type {import('./video-limits.ts').VideoLimit | undefined} */
+  #videoLimit;
   #localStream = new MediaStream();
   #announcedMute = { audio: false, video: false };
   #queue = Promise.resolve();
@@ -86,6 +89,8 @@ export class JingleSession {
     return this.#pc?.connectionState === 'connected'
       || (this.#pc?.connectionState === 'connecting' && transport?.state === 'connected' && transport.iceTransport?.state === 'connected');
   }
+
+  get audioReceiver() { return this.#transceiver(this.#content('audio')?.name ?? '')?.receiver; }
 
   /** @param {Media} media */
   remoteTrack(media) {
@@ -124,8 +129,12 @@ export class JingleSession {
     });
   }
 
-  /** @param {Record<Media, MediaStreamTrack | undefined>} tracks a missing or disabled one is muted */
-  setTracks(tracks) {
+  /**
+   * @param {Record<Media, MediaStreamTrack | undefined>} tracks a missing or disabled one is muted
+   * @param {import('./video-limits.ts').VideoLimit} [videoLimit]
+   */
+  setTracks(tracks, videoLimit) {
+    this.#videoLimit = videoLimit;
     this.#tracks = tracks;
     this.#run(() => this.#sendTracks());
   }
@@ -345,6 +354,7 @@ export class JingleSession {
       }
       const sent = (allowed() && track) || null;
       if (sender?.track !== sent) await sender?.replaceTrack(sent);
+      if (sender && sent && media === 'video' && this.#videoLimit) await limitSender(sender, this.#videoLimit).catch(() => {}); // the next change tries again
       if (this.#announcedMute[media] === !track?.enabled) continue;
       this.#announcedMute[media] = !track?.enabled;
       this.channel.send('session-info', () => xml`<${this.#announcedMute[media] ? 'mute' : 'unmute'} xmlns='${ns.rtpInfo}' ${id}/>`);

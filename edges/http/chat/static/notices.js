@@ -1,6 +1,7 @@
 // Texts that replace content which the web chat cannot display.
 
 import { dutyNotice } from './duty-texts.ts';
+import { stepIn } from './muji.ts';
 import { tr } from './texts.js';
 import { child, ns } from './xml.js';
 
@@ -9,7 +10,7 @@ const otherEncryption = ['urn:xmpp:eme:0', 'urn:xmpp:openpgp:0', 'jabber:x:encry
 
 /**
  * @param {Element} el a message stanza
- * @returns {{notice: 'encrypted' | 'call' | 'added' | 'reminder' | 'escalated' | 'duty', text: string} | undefined}
+ * @returns {{notice: 'encrypted' | 'call' | 'joined' | 'added' | 'reminder' | 'escalated' | 'duty', text: string} | undefined}
  */
 export function noticeFor(el) {
   const added = el.getAttribute('type') === 'groupchat' && !el.getAttribute('from')?.includes('/') && child(el, 'added', 'urn:muster:rooms');
@@ -26,11 +27,11 @@ export function noticeFor(el) {
   if (envelope ? child(envelope, 'payload') : find(otherEncryption)) { // OMEMO without a payload only exchanges keys
     return { notice: 'encrypted', text: tr`Encrypted message. The web chat cannot decrypt it; read it in another client.` };
   }
-  if (!child(el, 'body') && child(el, 'invite', 'urn:xmpp:call-invites:0')) {
-    return { notice: 'call', text: tr`Group call invitation. Use another client to join.` };
-  }
+  if (!child(el, 'body') && stepIn(el, 'invite')) return { notice: 'call', text: tr`Group call` };
+  const accept = stepIn(el, 'accept'), multiparty = el.getAttribute('type') === 'groupchat' || child(accept, 'muji', ns.muji);
+  if (!child(el, 'body') && accept && multiparty) return { notice: 'joined', text: tr`Joined the call` };
   return dutyNotice(el);
 }
 
-/** @type {(m: {notice?: string}) => boolean} Whether a message is the room's own. It has no author and is never unread. */
-export const isRoomNotice = ({ notice }) => notice === 'added' || notice === 'escalated';
+/** @type {(m: {notice?: string}) => boolean} Whether a message is an event of the room. It is a row of its own, and never unread. */
+export const isRoomNotice = ({ notice }) => ['added', 'escalated', 'joined'].includes(notice ?? '');

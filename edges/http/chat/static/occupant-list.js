@@ -1,10 +1,11 @@
 // The occupants of a large room, which broadcasts only its moderators. They are read on demand with disco#items and XEP-0059.
 
 import { bare, resource } from './message.js';
+import { stageIn } from './muji.ts';
 import { tr } from './texts.js';
 import { child, children, ns, textOf, xml } from './xml.js';
 
-/** @typedef {{nick: string, jid: string, role?: string, affiliation?: string, show?: string, occupant?: string}} Occupant */
+/** @typedef {{nick: string, jid: string, role?: string, affiliation?: string, show?: string, occupant?: string, call?: 'preparing' | 'ready', device?: string}} Occupant device is a full JID. */
 
 const pageSize = 50, largestPage = 200, suggestions = 20;
 
@@ -14,6 +15,7 @@ export const readOccupant = (nick, el) => {
   return {
     nick, jid: bare(item?.getAttribute('jid')), role: item?.getAttribute('role'), affiliation: item?.getAttribute('affiliation'),
     show: textOf(el, 'show'), occupant: child(el, 'occupant-id', ns.occupant)?.getAttribute('id'),
+    call: stageIn(el), device: item?.getAttribute('jid'),
   };
 };
 

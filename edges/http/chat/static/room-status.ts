@@ -2,8 +2,8 @@
 
 import { xml } from './xml.js';
 
-/** `mood` is what the room was last sent. */
-interface Room { jid: string, nick: string, here?: boolean, mood?: string, list?: unknown, people: Map<string, { role?: string }> }
+/** `mood` is what the room was last sent, and `call` the element that keeps the user in its call. */
+interface Room { jid: string, nick: string, here?: boolean, mood?: string, call?: unknown, list?: unknown, people: Map<string, { role?: string }> }
 
 interface Source {
   status: { mood: string, choice: { show: string } },
@@ -29,6 +29,6 @@ export function updateRoomStatus(s: Source): void {
     const notBroadcast = room.list && room.people.get(room.nick)?.role !== 'moderator';
     const crowded = room.list || room.people.size > maxIdleAudience;
     const onlyIdle = crowded && room.mood === 'free' && s.status.choice.show === 'auto';
-    if (!notBroadcast && !onlyIdle) s.stream.send(xml`<presence to='${room.jid}/${room.nick}'>${statusFor(s, room)}</presence>`);
+    if (!notBroadcast && !onlyIdle) s.stream.send(xml`<presence to='${room.jid}/${room.nick}'>${statusFor(s, room)}${room.call}</presence>`);
   }
 }

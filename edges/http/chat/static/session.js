@@ -87,7 +87,7 @@ export class Session {
       offline: () => { s.away = s.stream.stalled ?? Date.now(); s.changed(); },
       stalled: () => s.changed(),
       disconnected: () => { s.talks.interrupt(); s.changed(); },
-      canWait: () => document.visibilityState !== 'visible' && !s.calls.active && !s.talks.waiting.length && !s.uploads.all.size,
+      canWait: () => document.visibilityState !== 'visible' && !s.calls.engaged && !s.talks.waiting.length && !s.uploads.all.size,
       retry: (at) => { s.next = at; s.changed(); },
       ended: (reason) => { s.#end(); on.ended(reason); },
       token: (token) => { s.token = token; store.set('token-issued', Date.now()); if (stay) kept.set({ jid, token, agent }); },
@@ -113,6 +113,7 @@ export class Session {
   }
 
   changed() {
+    this.calls.group.sync();
     this.alerts.changed();
     this.on.changed();
   }
@@ -284,7 +285,7 @@ export class Session {
     const from = el.getAttribute('from');
     this.people.noteOccupant(el);
     if (this.duties.took(el)) return;
-    if (el.localName === 'presence') { if (!this.rooms.presence(el)) this.people.presence(el); return; }
+    if (el.localName === 'presence') { if (!this.calls.group.took(el) && !this.rooms.presence(el)) this.people.presence(el); return; }
     if (el.localName === 'iq') { this.#answer(el); return; }
     if (this.inbox.took(el) || this.archive.took(el) || this.talks.renames.took(el) || this.pauses.took(el)) return;
     if (this.groups.took(el) || this.acknowledgements.took(el)) return;
@@ -362,6 +363,7 @@ export class Session {
 
   #end() {
     for (const call of this.calls.live) call.close();
+    this.calls.group.leave();
     clearInterval(this.ticker);
     this.takeover.stop();
     this.attention.stop();

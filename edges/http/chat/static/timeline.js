@@ -25,7 +25,7 @@ import { Ranges } from './ranges.js';
  * @property {any} [file]
  * @property {{id: string, to: string}} [reply]
  * @property {{from?: string, name: string, stamp: string}} [forwarded] the first author and time, as the sender states them
- * @property {'encrypted' | 'call' | 'added' | 'escalated' | 'duty'} [notice] text describes content that cannot be displayed
+ * @property {'encrypted' | 'call' | 'joined' | 'added' | 'escalated' | 'duty'} [notice] text describes content that cannot be displayed
  * @property {import('./call-log.js').CallSignal} [call]
  * @property {import('./call-log.js').Outcome} [outcome] of a call
  * @property {string} [calleeName] of a call to a telephone number
@@ -177,6 +177,15 @@ export class Timeline {
    * @param {string} id a key or archive ID
    */
   position(id) { return (this.#byKey.get(id) ?? this.#bySid.get(id))?.position; }
+
+  /**
+   * Returns the loaded stanzas after a message, whether or not they are displayed.
+   * @param {Message} m
+   */
+  since(m) {
+    const position = this.position(m.sid ?? m.key) ?? Infinity;
+    return [...this.#byKey.values()].filter((e) => e.position > position).map((e) => e.m);
+  }
 
   /**
    * Adds a live or unsent stanza.

@@ -48,6 +48,7 @@ export const ns = {
   moderate: 'urn:xmpp:message-moderate:1', hints: 'urn:xmpp:hints', oob: 'jabber:x:oob', sfs: 'urn:xmpp:sfs:0', file: 'urn:xmpp:file:metadata:0',
   muc: 'http://jabber.org/protocol/muc', mucUser: 'http://jabber.org/protocol/muc#user', mucOwner: 'http://jabber.org/protocol/muc#owner', mucAdmin: 'http://jabber.org/protocol/muc#admin',
   jingle: 'urn:xmpp:jingle:1', calls: 'urn:xmpp:jingle-message:0', rtp: 'urn:xmpp:jingle:apps:rtp:1', rtpInfo: 'urn:xmpp:jingle:apps:rtp:info:1',
+  muji: 'urn:xmpp:jingle:muji:0', callInvites: 'urn:xmpp:call-invites:0',
   acknowledge: 'urn:muster:acknowledge:0',
   original: 'urn:muster:forward:0', transfer: 'urn:xmpp:jingle:transfer:0', softphone: 'urn:muster:softphone:0', nick: 'http://jabber.org/protocol/nick',
   invite: 'jabber:x:conference', occupant: 'urn:xmpp:occupant-id:0', bookmarks: 'urn:xmpp:bookmarks:1', pubsub: 'http://jabber.org/protocol/pubsub', event: 'http://jabber.org/protocol/pubsub#event',

@@ -40,8 +40,8 @@ function DeviceField({ name, label, options, track, onChosen, children }: FieldP
 function DeviceDialog({ initial }: { initial: MediaDeviceInfo[] }) {
   const s = useSession(), [all, setAll] = useState(initial);
   const [{ call, ringing }] = useState({ call: s.calls.active, ringing: s.calls.ringing }); // when the dialog opened
-  const inCall = !!call && call !== ringing;
-  const devices = useMemo(() => (inCall ? call.devices : new CallDevices(s.settings, () => s.changed())), []);
+  const [group] = useState(s.calls.group.active), inCall = group ?? (call === ringing ? undefined : call);
+  const devices = useMemo(() => inCall?.devices ?? new CallDevices(s.settings, () => s.changed()), []);
   const { microphone, camera } = devices.tracks;
   const ofKind = (kind: MediaDeviceKind) => all.filter((d) => d.kind === kind && d.deviceId);
 
@@ -61,7 +61,7 @@ function DeviceDialog({ initial }: { initial: MediaDeviceInfo[] }) {
     navigator.mediaDevices.addEventListener('devicechange', update);
     return () => navigator.mediaDevices.removeEventListener('devicechange', update);
   }, [microphone]);
-  useLayoutEffect(() => { if (s.calls.active !== call || s.calls.ringing !== ringing) queueMicrotask(closeDialog); }); // it would cover a new call
+  useLayoutEffect(() => { if (s.calls.active !== call || s.calls.ringing !== ringing || s.calls.group.active !== group) queueMicrotask(closeDialog); }); // it would cover a new call
   return (
     <Dialog title={tr`Audio and video devices`}>
       <DeviceField name="microphone" label={tr`Microphone`} options={ofKind('audioinput')} track={microphone} onChosen={reopenMicrophone}>

@@ -3,7 +3,6 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren, RefObject } from 'preact';
 import { useLayoutEffect, useRef } from 'preact/hooks';
-import { keepOutput } from '../audio-output.ts';
 import { duration, forwardedBy } from '../call-log.js';
 import type { Call } from '../call.js';
 import { closeCallNotification, notifyCall } from './notify.ts';
@@ -11,9 +10,11 @@ import { PhoneCall } from '../phone-call.ts';
 import { isPhone } from '../phone-numbers.ts';
 import { tr } from '../texts.ts';
 import { chooseDevices } from './call-device-dialog.tsx';
+import { Video, Voice } from './call-media.tsx';
 import { useCallTone } from './call-tone.ts';
 import { action } from './dialog.tsx';
 import { Face } from './face.tsx';
+import { extendCall, GroupCallButtons, GroupCallPanel, ringingGroupCall } from './group-call-panel.tsx';
 import { useFocusFallback, useTick } from './hooks.ts';
 import { Tool } from './icon.tsx';
 import { offerTransfer, Tones } from './phone-controls.tsx';
@@ -25,8 +26,10 @@ import type { Conversation, Session } from '../model.d.ts';
 /** The call whose keypad is open. */
 const keypad = signal<Call>();
 
-export function CallButtons({ s, talk: { jid, room } }: { s: Session, talk: Conversation }) {
-  if (room || !s.calls.hasRoomFor(jid) || !s.calls.canCall(jid)) return null;
+export function CallButtons({ s, talk }: { s: Session, talk: Conversation }) {
+  const { jid, room } = talk;
+  if (room) return <GroupCallButtons s={s} talk={talk} />;
+  if (!s.calls.hasRoomFor(jid) || !s.calls.canCall(jid)) return null;
   const place = (video: boolean) => action(() => placeCall(s, jid, video));
   return <>
     <Tool icon="phone" label={tr`Voice call`} data-do="call-voice" onClick={place(false)} />
@@ -103,28 +106,12 @@ function controls(s: Session, call: Call, panel: RefObject<HTMLElement | null>) 
     tool('call-camera', tr`Camera`, 'camera', !!tracks.camera, () => (tracks.camera ? devices.stop('camera') : devices.start('camera'))),
     (canShare || !!tracks.screen)
       && tool('call-screen', tr`Share screen`, 'screen', !!tracks.screen, () => (tracks.screen ? devices.stop('screen') : call.shareScreen())),
+    call.since > 0 && s.calls.live.length === 1 && !s.calls.group.active && tool('call-add', tr`Add person`, 'add-people', undefined, () => extendCall(s, call)),
     settings,
     document.fullscreenEnabled && (fullscreen || !!call.media?.remoteTrack('video'))
       && tool('call-fullscreen', tr`Full screen`, 'expand', fullscreen, () => (document.fullscreenElement ? document.exitFullscreen() : panel.current?.requestFullscreen())),
     hangUp,
   ];
-}
-
-function useTrack<E extends HTMLMediaElement>(track: MediaStreamTrack | undefined) {
-  const element = useRef<E>(null);
-  useLayoutEffect(() => { if (element.current) element.current.srcObject = track ? new MediaStream([track]) : null; }, [track]);
-  return element;
-}
-
-function Video({ track, class: classes, label }: { track?: MediaStreamTrack, class: string, label: string }) {
-  return <video ref={useTrack<HTMLVideoElement>(track)} class={classes} aria-label={label} hidden={!track} autoplay playsInline muted />;
-}
-
-/** Plays the other user's voice. */
-function Voice({ track, speaker = '' }: { track?: MediaStreamTrack, speaker?: string }) {
-  const audio = useTrack<HTMLAudioElement>(track);
-  useLayoutEffect(() => (track && audio.current ? keepOutput(audio.current, speaker) : undefined), [track, speaker]);
-  return <audio ref={audio} hidden={!track} autoplay />;
 }
 
 /** Shows a notification while a call rings, and another if it is missed. */
@@ -164,7 +151,7 @@ export function CallPanel() {
   const focus = () => (panel.current?.querySelector('a') ?? document.querySelector<HTMLElement>('#text'))?.focus();
 
   useCallAlert(s, ringing);
-  useCallTone(s, ringing);
+  useCallTone(s, ringing ?? ringingGroupCall(s));
   useFocusFallback(panel, focus);
   useLayoutEffect(() => { if (call && placed.value === call) focus(); }, [placed.value]);
   useLayoutEffect(() => { if (!active && panel.current && document.fullscreenElement === panel.current) void document.exitFullscreen(); }, [active]);
@@ -185,5 +172,6 @@ export function CallPanel() {
       </>}
       <Voice track={heard?.media?.remoteTrack('audio')} speaker={s.settings.speaker} />
     </section>
+    <GroupCallPanel />
   </>;
 }

@@ -1,13 +1,15 @@
 // Decides which tone a page plays for its calls, and on which device.
 
 import { useLayoutEffect, useState } from 'preact/hooks';
-import type { Call } from '../call.js';
 import { playTone } from '../ringtone.js';
 import type { Session } from '../model.d.ts';
 
+/** A call, or the invitation to a group call. */
+interface Call { id: string, duty?: string }
+
 /** Whether a tab of this browser was in a call when this one began to ring; undefined until that is known. Such a tab holds a lock. */
 function useTabInCall(s: Session, ringing: Call | undefined): boolean | undefined {
-  const lock = `call ${s.me}`, inCall = s.calls.live.some((call) => call.since > 0);
+  const lock = `call ${s.me}`, inCall = s.calls.live.some((call) => call.since > 0) || !!s.calls.group.active?.since;
   const [found, setFound] = useState<{ ringing: Call, inCall: boolean }>();
 
   useLayoutEffect(() => {

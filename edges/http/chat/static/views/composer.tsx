@@ -9,6 +9,7 @@ import { findMentions } from '../mentions.js';
 import { authorName } from '../message-facts.ts';
 import { shortName } from '../names.js';
 import { isComposing } from './ime.ts';
+import { postMeeting } from './meeting-link.ts';
 import { spoke } from './notify.ts';
 import { permitted } from '../owner.js';
 import { pastedText } from '../paste.js';
@@ -90,8 +91,7 @@ function MeetingButton({ s, talk }: Props) {
     if (starting.current) return;
     starting.current = true;
     try {
-      const url = await s.commands.createMeeting(talk.jid);
-      s.talks.say(talk, { text: tr`Join my meeting: ${url}` });
+      await postMeeting(s, talk);
       if (s.open === talk) spoke();
     } finally {
       setTimeout(() => { starting.current = false; }, 500); // a double click posts one link

@@ -17,7 +17,7 @@ export function IdleWarning() {
     const s = session(), timer = new IdleTimer(s.store.jid), stopped = new AbortController();
 
     function check() {
-      if (s.calls.active || (s.uploads.all.size && s.stream.online)) timer.touch();
+      if (s.calls.engaged || (s.uploads.all.size && s.stream.online)) timer.touch();
 
       const { left } = timer;
       if (left <= 0) void attempt(() => logOut(tr`You were logged out because the chat was not used.`));

@@ -1,11 +1,17 @@
-// Opens a meeting link with the user's own token, which the server issues at the click. No message contains one.
+// Posts a meeting link, and opens one with the user's own token, which the server issues at the click. No message contains one.
 
 import { tr } from '../texts.ts';
 import { action } from './dialog.tsx';
 import { currentSession } from './session.ts';
+import type { Conversation, Session } from '../model.d.ts';
 
 const sealed = /[?&]muster-meeting=[\da-f]+(#|$)/;
 const middleButton = 1;
+
+export async function postMeeting(s: Session, talk: Conversation): Promise<void> {
+  const url = await s.commands.createMeeting(talk.jid);
+  s.talks.say(talk, { text: tr`Join my meeting: ${url}` });
+}
 
 function open(event: MouseEvent, url: string): void {
   const s = currentSession.peek(), talk = s?.open;

@@ -1,8 +1,9 @@
 // Groups the rendered messages into dates, the unread divider and turns.
 
 import { dayOf } from '../format.ts';
-import { isPending } from '../message-facts.ts';
+import { authorName, isPending } from '../message-facts.ts';
 import { isRoomNotice } from '../notices.js';
+import { tr } from '../texts.ts';
 import type { Message } from '../timeline.js';
 import type { Conversation, Session } from '../model.d.ts';
 
@@ -13,6 +14,8 @@ export type Row = Turn | { type: 'date' | 'unread', key: string, time: number } 
 const turnLength = 5 * 60_000; // ms between two messages of a turn
 
 let turns = 0;
+
+const joinedText = (s: Session, talk: Conversation, m: Message) => (m.mine ? tr`You joined the call.` : tr`${authorName(s, talk, m)} joined the call.`);
 
 /** A turn keeps its key in `previous` while any of its messages stays, and with it focus, selection and playing media. */
 export function groupMessages(s: Session, talk: Conversation, messages: Message[], previous: Row[]): Row[] {
@@ -28,7 +31,7 @@ export function groupMessages(s: Session, talk: Conversation, messages: Message[
     }
     if (m === talk.fresh) rows.push({ type: 'unread', key: 'since', time: m.time });
     if (isRoomNotice(m)) {
-      rows.push({ type: 'notice', key: m.key, text: m.text });
+      rows.push({ type: 'notice', key: m.key, text: m.notice === 'joined' ? joinedText(s, talk, m) : m.text });
       return;
     }
     if (!turn || turn !== rows.at(-1) || author(before) !== author(m) || m.time - before.time > turnLength || pending !== turn.pending) {

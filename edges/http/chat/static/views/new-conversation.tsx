@@ -60,7 +60,7 @@ interface Props {
   commands?: (words: string) => Option[];
 }
 
-function UserPicker({ label, note, exclude = [], submit, onSubmit, commands }: Props) {
+export function UserPicker({ label, note, exclude = [], submit, onSubmit, commands }: Props) {
   const s = useSession();
   const [text, setText] = useState('');
   const [picked, setPicked] = useState<string[]>([]);

@@ -12,6 +12,7 @@ import { action } from './dialog.tsx';
 import { DutyBand, dutyBarrier } from './duties.tsx';
 import { Face } from './face.tsx';
 import { openSearch } from './finder.tsx';
+import { GroupCallBand } from './group-call-panel.tsx';
 import { useTick } from './hooks.ts';
 import { joinRoom } from './join-room.tsx';
 import { MessageList } from './message-list.tsx';
@@ -93,6 +94,7 @@ export function Talk() {
     <div class="bands">
       <Boundary subject={talk}><ConnectionBand s={s} /></Boundary>
       {talk && <UnfinishedNotice s={s} talk={talk} />}
+      {talk && <GroupCallBand s={s} talk={talk} />}
       {talk && <DutyBand s={s} talk={talk} />}
     </div>
     <div class="hello" hidden={!!talk}>{!talk && s.ready && <Welcome s={s} />}</div>

@@ -11,7 +11,7 @@ const checkInterval = 120_000; // ms; up to twice that, so that the pages of a f
 
 function hasUnstoredWork(s: Session): boolean {
   const compositions = [...s.talks.all.values()].map((talk) => compositionOf(s, talk));
-  return !!s.calls.active || s.uploads.all.size > 0 || s.uploads.refused.size > 0
+  return s.calls.engaged || s.uploads.all.size > 0 || s.uploads.refused.size > 0
     || compositions.some(({ edit, reply, attachments }) => edit.value || reply.value || attachments.value.length);
 }
 
