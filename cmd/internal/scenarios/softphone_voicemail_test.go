@@ -2,6 +2,7 @@ package scenarios_test
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 
 	"muster/internal/operation"
@@ -20,6 +21,13 @@ func TestSoftphoneSubscribesToMailboxes(t *testing.T) {
 		d.a.t.Helper()
 		d.ask("NOTIFY", fmt.Sprintf("Messages-Waiting: yes\r\nVoice-Message: %d/0\r\n", count), status,
 			"Event: message-summary", "Subscription-State: active;expires=1800", "Content-Type: application/simple-message-summary")
+	}
+
+	wantAlarm := func(w *softphoneWorld, want bool) {
+		w.t.Helper()
+		if got := w.alarms(); strings.Contains(got, "softphone-voicemail") != want {
+			w.t.Errorf("alarms %s; want softphone-voicemail: %t", got, want)
+		}
 	}
 
 	withSoftphone(t, "the next home node reads the count again", func(w *softphoneWorld) {
@@ -46,5 +54,14 @@ func TestSoftphoneSubscribesToMailboxes(t *testing.T) {
 		d.reply(m, "489 Bad Event", "")
 		w.step("wait 1s")
 		wantIn(w.t, fmt.Sprint(w.do("softphone.test", nil).(*operation.TestReport)), "subscribed to 0 of 1 mailboxes", "responds 489")
+	})
+	withSoftphone(t, "a PBX that does not respond", func(w *softphoneWorld) {
+		w.steps("set softphone.voicemail_pilot 7000", "wait 4m")
+		wantAlarm(w, false)
+		w.step("wait 3m")
+		wantAlarm(w, true)
+
+		w.steps("set softphone.trunks 127.0.0.1:5091", "wait 61s")
+		wantAlarm(w, false)
 	})
 }

@@ -26,6 +26,7 @@ const (
 	mailboxWindow  = 16                    // SUBSCRIBE requests in flight
 	mailboxReview  = time.Minute           // between two comparisons with the users' lines
 	mailboxSettle  = 2 * time.Second       // after a change, so that an import does not cause a comparison per user
+	mailboxOutage  = 5 * time.Minute       // without any subscription, until the alarm
 )
 
 var summaryPackage = subscriber.Package{Event: "message-summary", Accept: summaryType, Refused: time.Hour}
@@ -37,8 +38,14 @@ type mailboxes struct {
 	agenda   agenda.Agenda
 	review   agenda.Task
 	byCallID sync.Map
+	flows    stack.Trunks           // not the gateway's: a trunk that fails a SUBSCRIBE may still take calls
+	count    atomic.Int64           // of byLine
 	failure  atomic.Pointer[string] // the last one
-	paused   atomic.Int64           // until when, in Unix milliseconds, because the PBX lacks the event package
+	accepted atomic.Bool            // the PBX has accepted a subscription, so it has the event package
+
+	// In Unix milliseconds.
+	paused atomic.Int64 // until when, because the PBX lacks the event package
+	outage atomic.Int64 // the first unexpected failure since the last success; 0: none
 
 	mu     sync.Mutex
 	byLine map[string]*mailbox
@@ -55,7 +62,6 @@ type mailbox struct {
 	// Only the step uses these.
 	callID      string
 	trunk, next stack.Flow
-	skipped     int // trunks that did not respond
 }
 
 // WatchMailboxes starts the subscriptions. They end with the edge.
@@ -87,6 +93,8 @@ func (all *mailboxes) compare() time.Time {
 	if moved || len(wanted) == 0 {
 		all.paused.Store(0)
 		all.failure.Store(nil)
+		all.accepted.Store(false)
+		all.outage.Store(0)
 	}
 
 	at := time.Now()
@@ -106,26 +114,42 @@ func (all *mailboxes) compare() time.Time {
 			at = at.Add(mailboxSpacing)
 		}
 	}
+	all.count.Store(int64(len(all.byLine)))
 	return time.Now().Add(mailboxReview)
 }
 
-// summary describes the subscriptions for muster test softphone; "" if there are none.
-func (all *mailboxes) summary() string {
+func (all *mailboxes) tally() (established, wanted int) {
 	all.mu.Lock()
 	defer all.mu.Unlock()
-	if len(all.byLine) == 0 {
-		return ""
-	}
-
-	established := 0
 	for _, m := range all.byLine {
 		if m.Established() {
 			established++
 		}
 	}
+	return established, len(all.byLine)
+}
 
-	text := fmt.Sprintf("subscribed to %d of %d mailboxes", established, len(all.byLine))
-	if failure := all.failure.Load(); failure != nil && established < len(all.byLine) {
+// lasting returns the last failure if no subscription is left after mailboxOutage; "" otherwise.
+func (all *mailboxes) lasting() string {
+	since, failure := all.outage.Load(), all.failure.Load()
+	if since == 0 || failure == nil || time.Since(time.UnixMilli(since)) < mailboxOutage {
+		return ""
+	}
+	if established, _ := all.tally(); established > 0 {
+		return ""
+	}
+	return *failure
+}
+
+// summary describes the subscriptions for muster test softphone; "" if there are none.
+func (all *mailboxes) summary() string {
+	established, wanted := all.tally()
+	if wanted == 0 {
+		return ""
+	}
+
+	text := fmt.Sprintf("subscribed to %d of %d mailboxes", established, wanted)
+	if failure := all.failure.Load(); failure != nil && established < wanted {
 		text += "; last failure: " + *failure + "; the other counts change only with an unsolicited NOTIFY"
 	}
 	return text
@@ -146,11 +170,11 @@ func (m *mailbox) step() time.Time {
 		return until.Add(agenda.Jitter(mailboxExpires / 2))
 	}
 
-	trunks := m.all.g.trunkFlows(m.all.run.Context())
+	trunks := m.all.g.flowsOf(m.all.run.Context(), &m.all.flows)
 	if len(trunks) == 0 {
 		return time.Now().Add(agenda.Jitter(mailboxReview))
 	}
-	m.next = trunks[m.skipped%len(trunks)]
+	m.next = trunks[0]
 	return m.Refresh()
 }
 
@@ -174,9 +198,13 @@ func (m *mailbox) Send(q dialog.Request) *sip.Response {
 }
 
 // Accepted implements subscriber.Owner.
-func (*mailbox) Accepted() {}
+func (m *mailbox) Accepted() {
+	m.all.flows.Responded(m.trunk.Source, true)
+	m.all.accepted.Store(true)
+	m.all.outage.Store(0)
+}
 
-// Failed implements subscriber.Owner. After a 503 or a timeout, the next attempt goes to the next trunk.
+// Failed implements subscriber.Owner. After a 503 or a timeout, all new subscriptions go to the next trunk.
 func (m *mailbox) Failed(f subscriber.Failure) time.Time {
 	text := m.trunk.Source + " does not respond"
 	if f.Response != nil {
@@ -184,13 +212,19 @@ func (m *mailbox) Failed(f subscriber.Failure) time.Time {
 	}
 	m.all.failure.Store(&text)
 
-	if f.Status == 0 || f.Status == sip.StatusServiceUnavailable {
-		m.skipped++
+	down := f.Status == 0 || f.Status == sip.StatusServiceUnavailable
+	m.all.flows.Responded(m.trunk.Source, !down)
+	if down || m.all.accepted.Load() { // a PBX that has always refused may send unsolicited notifications instead
+		m.all.outage.CompareAndSwap(0, time.Now().UnixMilli())
 	}
 	if slices.Contains([]int{wire.StatusBadEvent, sip.StatusMethodNotAllowed, sip.StatusNotImplemented}, f.Status) {
 		m.all.paused.Store(time.Now().Add(summaryPackage.Refused).UnixMilli())
 	}
-	return f.Retry
+
+	if f.Active {
+		return f.Retry
+	}
+	return f.Retry.Add(time.Duration(m.all.count.Load()) * mailboxSpacing) // retries are no faster than the first round
 }
 
 // subscribed returns the subscription that a NOTIFY belongs to, or nil.

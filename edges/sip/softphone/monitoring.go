@@ -26,9 +26,13 @@ var (
 	alarmMedia = monitor.DeclareAlarm("softphone-media", monitor.Warning,
 		"The node could not open the UDP ports for its last softphone call, so the call failed.",
 		"Widen `softphone.media_ports` or correct `softphone.media_address`, then run `muster test softphone`.")
+	alarmVoicemail = monitor.DeclareAlarm("softphone-voicemail", monitor.Warning,
+		"The node has no `message-summary` subscription, and they have failed for five minutes: the PBX does not respond, or refuses what it accepted before. Voice message counts can be out of date.",
+		"Check the PBX and its SIP trunk to this node, then run `muster test softphone`.")
 
-	textTrunk = phrase.New("alarm.softphone-trunk", "SIP trunk %s does not accept softphone calls; diagnose with muster test softphone")
-	textMedia = phrase.New("alarm.softphone-media", "a softphone call failed because its media ports could not be opened: %s; check softphone.media_ports and softphone.media_address")
+	textVoicemail = phrase.New("alarm.softphone-voicemail", "voice message counts can be out of date: %s; diagnose with muster test softphone")
+	textTrunk     = phrase.New("alarm.softphone-trunk", "SIP trunk %s does not accept softphone calls; diagnose with muster test softphone")
+	textMedia     = phrase.New("alarm.softphone-media", "a softphone call failed because its media ports could not be opened: %s; check softphone.media_ports and softphone.media_address")
 )
 
 const (
@@ -52,6 +56,11 @@ func (g *Gateway) Alarms() (all []monitor.Alarm) {
 	}
 	if f := g.mediaFailure.Load(); f != nil && time.Since(f.at) < failureMemory {
 		all = append(all, monitor.Alarm{Name: alarmMedia, Severity: monitor.Warning, Reason: textMedia.Text(f.text)})
+	}
+	if subscriptions := g.mailboxes.Load(); subscriptions != nil {
+		if failure := subscriptions.lasting(); failure != "" {
+			all = append(all, monitor.Alarm{Name: alarmVoicemail, Severity: monitor.Warning, Reason: textVoicemail.Text(failure)})
+		}
 	}
 	return all
 }

@@ -45,8 +45,11 @@ func (c *call) initiated(jingle []byte) {
 }
 
 // trunkFlows returns the trunks that a call tries. Its media keys are for either TLS or no encryption, not both.
-func (g *Gateway) trunkFlows(ctx context.Context) []stack.Flow {
-	all := g.trunks.Flows(ctx, trunkSetting(g.Live), g.Live.Bool(stack.SetGatewayTLS))
+func (g *Gateway) trunkFlows(ctx context.Context) []stack.Flow { return g.flowsOf(ctx, &g.trunks) }
+
+// flowsOf orders the trunks by the failures that t has seen.
+func (g *Gateway) flowsOf(ctx context.Context, t *stack.Trunks) []stack.Flow {
+	all := t.Flows(ctx, trunkSetting(g.Live), g.Live.Bool(stack.SetGatewayTLS))
 	return withoutDowngrade(all)
 }
 
