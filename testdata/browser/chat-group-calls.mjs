@@ -106,6 +106,9 @@ async function logIn(name, browser = chromium, node = devices.length, user = cre
   });
 }
 
+/** @type {(d: object, text: string) => Promise<boolean>} */
+const sent = (d, text) => d.page.evaluate((t) => window.probe.sent.some((stanza) => stanza.includes(t)), text);
+
 /** Checks that each hears the tone of each other one, and has no further connection. */
 async function allHear(all, relayed = false) {
   for (const d of all) {
@@ -302,8 +305,8 @@ async function accessInARoom() {
     await kim.group("voice");
     await each([lou, max], (d) => d.group("join"));
     await allHear(all);
-    const sent = (await each(all, (d) => d.page.evaluate(() => window.probe.jingle))).join();
-    for (const { user } of all) assert(!sent.includes(user.jid), user.jid);
+    const signaling = (await each(all, (d) => d.page.evaluate(() => window.probe.jingle))).join();
+    for (const { user } of all) assert(!signaling.includes(user.jid), user.jid);
   });
   await step("a second device takes the call over", async () => {
     const tablet = await logIn("Max", chromium, 0, max.user);
@@ -311,6 +314,7 @@ async function accessInARoom() {
     await tablet.group("join");
     await max.shows("The call continues on another device.", ".group-call");
     await max.released();
+    assert.equal(await sent(max, "<left "), false, "the record must not say that the user has left");
     await allHear([kim, lou, tablet]);
     await admin("#admin", xml("item", { nick: "Max", role: "none" }));
     await tablet.shows("You were removed from this room.", ".group-call");
@@ -327,7 +331,88 @@ async function accessInARoom() {
   });
 }
 
-for (const scenario of [fourInTwoBrowsers, eightInARoom, accessInARoom].filter(({ name }) => new RegExp(process.env.STEPS ?? "").test(name))) {
+/** Runs in the page, whose receivers then report 100 more lost packets each time, while probe.lossy is set. */
+function losePackets() {
+  const { getStats } = RTCRtpReceiver.prototype;
+  let packetsLost = 0;
+  RTCRtpReceiver.prototype.getStats = async function () {
+    if (window.probe.lossy) packetsLost += 100;
+    return new Map([...await getStats.call(this)].map(([id, entry]) => [id, { ...entry, packetsLost }]));
+  };
+}
+
+async function troubleInARoom() {
+  const all = [await logIn("Nia"), await logIn("Oz")], [nia, oz] = all;
+  const { room } = await roomOf("Ward", all);
+
+  await step("leaving while the call starts releases the devices", async () => {
+    await nia.inject({ hold: "<preparing" });
+    await nia.group("video");
+    await nia.wait(() => window.probe.held.length);
+    await nia.group("leave");
+    await nia.released();
+    await nia.page.evaluate(() => { window.probe.hold = ""; });
+    await nia.page.evaluate(() => { setTimeout(() => location.reload()); }); // the held stanza is missing from the stream's count
+    await nia.wait(() => !window.probe.held.length && document.querySelector("[data-do=group-voice]")).catch(() => {});
+  });
+  await step("a late user without a microphone listens, and sees the screen", async () => {
+    await nia.group("voice");
+    await nia.group("screen");
+    await oz.inject({ deviceError: "NotFoundError" });
+    await oz.group("join");
+    await oz.shows("No microphone was found", ".group-call");
+    await oz.tile(nia, ".speaking.presenting");
+    await nia.tile(oz, " .call-muted");
+    await screenshots(oz, "group-listener");
+
+    await oz.inject({ deviceError: "" });
+    await oz.group("mute");
+    await allHear(all);
+    await nia.group("screen");
+  });
+  await step("packet loss shows as a poor connection", async () => {
+    await oz.page.evaluate(losePackets);
+    await oz.inject({ lossy: true });
+    await oz.shows("Poor connection", '.call-tile[data-name="Nia"]');
+    await screenshots(oz, "group-poor");
+    await oz.inject({ lossy: false });
+    await oz.tile(nia, " small", false);
+  });
+  await step("the record has the departure of the last one too", async () => {
+    await oz.group("leave");
+    await nia.tile(oz, "", false);
+    await nia.group("leave");
+    for (const d of all) await eventually(async () => assert(await sent(d, "<left ")));
+  });
+  await step("a call alerts no reader of announcements", async () => {
+    muster("room", "configure", room, "--announcements", "true");
+    muster("room", "add-poster", room, nia.user.jid);
+    await oz.page.waitForSelector(".barred");
+    await nia.page.evaluate(() => { window.probe.sent.length = 0; });
+    await nia.group("voice");
+    await nia.joined();
+    await oz.shows("In the call: Nia", ".call-band");
+    assert.equal(await oz.page.$("[data-do=group-join]"), null);
+    assert.equal(await sent(nia, "<body>"), false);
+    await nia.group("leave");
+  });
+  await step("a call in the conversation with a duty rings the holder", async () => {
+    const duty = `desk-${tag}@${cluster().domain}`;
+    muster("usergroup", "add", `team-${tag}`, nia.user.jid);
+    muster("duty", "create", duty, "--name", "Service desk", "--group", `team-${tag}`);
+    muster("duty", "take", duty, nia.user.jid);
+    await oz.page.evaluate(() => { setTimeout(() => location.reload()); });
+    await oz.wait(() => !window.probe.connections.length && document.querySelector(".barred")).catch(() => {});
+    await oz.open(duty);
+    await oz.click(".barred [data-do=duty-write]");
+    await oz.shows("can read this conversation", ".duty-band");
+    await oz.group("voice");
+    await nia.group("answer");
+    await allHear(all);
+  });
+}
+
+for (const scenario of [fourInTwoBrowsers, eightInARoom, accessInARoom, troubleInARoom].filter(({ name }) => new RegExp(process.env.STEPS ?? "").test(name))) {
   try {
     await scenario();
   } catch (e) {

@@ -309,6 +309,10 @@ func TestPushWanted(t *testing.T) {
 			w.bob.send("<message type='groupchat' to='" + room + "'><body>one</body></message>")
 			w.wantPushed(`"sender":"Bob","group":true,"text":"one"`)
 			w.wantApp("one")
+
+			w.steps("set chat.notify_text false", "wait 1s")
+			w.bob.send("<message type='groupchat' to='" + room + "'><body>Join</body><invite xmlns='urn:xmpp:call-invites:0' id='c'/></message>")
+			w.wantPushed(`"group":true,"rings":true`)
 		},
 		"push.rooms includes anonymous members-only rooms": func(w alertWorld) {
 			w.createRoom("membersonly", "1", "whois", "moderators")

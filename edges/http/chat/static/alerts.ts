@@ -8,6 +8,7 @@ import type { Conversation } from './conversation.js';
 import type { Conversations } from './conversations.js';
 import { HeldAlerts } from './held-alerts.ts';
 import { resource } from './message.js';
+import { readInvite } from './muji.ts';
 import { notificationLevel } from './notification-level.js';
 import { closeAlerts, forgetAlerts, setBadge, setQuiet, showAlert, type Alert, type Display, type Kind, type Subject } from './notifications.ts';
 import type { Pauses } from './pauses.ts';
@@ -309,7 +310,7 @@ export class Alerts {
     this.interrupt({
       kind: talk.room ? 'room' : 'chat', jid: talk.jid, id: m ? idOf(m) : talk.summary?.id,
       title: m && talk.room ? tr`${this.#author(m)} in ${name}` : name,
-      body: !m ? tr`You were mentioned.` : withText() ? summary(m) : tr`New message`,
+      body: !m ? tr`You were mentioned.` : readInvite(m.el) ? tr`Voice or video call` : withText() ? summary(m) : tr`New message`,
     }, () => talk.unread > 0 && !m?.gone);
   }
 }

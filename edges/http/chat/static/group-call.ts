@@ -7,6 +7,7 @@ import { CallDevices } from './call-devices.js';
 import { CallLink } from './call-link.ts';
 import { maxParticipants, mujiElement, stepElements, type Invite, type Stage, type Step } from './muji.ts';
 import type { Occupant } from './occupant-list.js';
+import { isForAnnouncements } from './owner.js';
 import { statusFor } from './room-status.ts';
 import type { Stream } from './stream.js';
 import { tr } from './texts.ts';
@@ -82,6 +83,8 @@ export class GroupCall {
   #accompanied = Date.now();
   /** Whether the room was joined only for the call. */
   #visiting = false;
+  /** Whether another device of the user has taken its place, so that the user has not left. */
+  #replaced = false;
   #admitted?: () => void;
   #timer = 0;
   #shown = '';
@@ -104,7 +107,7 @@ export class GroupCall {
   /** Joins, and with `starts` invites the others. A failure ends the call with a note. */
   async join(camera: boolean, starts: boolean): Promise<void> {
     try {
-      await this.#prepare(camera);
+      await this.#prepare(camera, starts);
       if (!this.ended) await this.#takeSeat();
       if (!this.ended && starts) await this.ring();
       if (!this.ended) await this.#say('accept'); // nobody takes part without an entry in the conversation
@@ -119,17 +122,21 @@ export class GroupCall {
     this.#session.changed();
   }
 
-  async #prepare(camera: boolean) {
+  async #prepare(camera: boolean, starts: boolean) {
     const { calls, rooms, stream } = this.#session;
     if (!stream.online) throw new Error(tr`Not connected to the server.`);
     if (this.#isFull()) { this.#turnAway(); return; }
 
     await calls.loadPolicy();
     if (!calls.enabled) throw new Error(tr`Your administrator has turned off calls.`);
-    if (!this.devices.tracks.microphone && !await this.devices.start('microphone')) throw new Error(this.devices.problem);
-    if (camera && !this.devices.tracks.camera) await this.devices.start('camera');
+
+    const { devices } = this, speaks = !!devices.tracks.microphone || await devices.start('microphone'), { problem } = devices;
+    if (!speaks && starts) throw new Error(problem); // one who joins can still listen and watch
+    if (camera && !devices.tracks.camera) await devices.start('camera');
+    if (!speaks) devices.problem = problem;
     if (this.ended) return;
 
+    setTimeout(() => { if (this.state !== 'joined') this.leave(tr`The call could not be joined.`); }, joinTimeout);
     this.#visiting = !this.#room;
     if (this.#visiting) await rooms.enter(this.invite.room);
     await this.#room?.described;
@@ -154,6 +161,8 @@ export class GroupCall {
 
   /** Posts an invitation, which rings the members of a group chat who are not in the call. */
   async ring(): Promise<void> {
+    if (isForAnnouncements(this.#room)) return; // it would alert all readers, who cannot join
+
     const text = this.since ? tr`Join the call.` : this.invite.video ? tr`I started a video call.` : tr`I started a voice call.`;
     await this.#say('invite', xml`<body>${text}</body>`);
   }
@@ -195,7 +204,10 @@ export class GroupCall {
     this.members.clear();
     this.devices.release();
 
-    if (state === 'joined') this.#say(last ? 'retract' : 'left').catch(() => {}); // the links' records have the end too
+    if (state === 'joined' && !this.#replaced) {
+      const steps: Step[] = last ? ['left', 'retract'] : ['left'];
+      for (const step of steps) this.#say(step).catch(() => {}); // the links' records have the end too
+    }
     if (room) room.call = undefined;
     if (this.#visiting) this.#session.rooms.leave(this.invite.room);
     else if (room?.here && state !== 'starting') this.#sendPresence(room, this.#presenceID);
@@ -230,9 +242,14 @@ export class GroupCall {
     const room = this.#room, own = room?.people.get(room.nick);
     if (!room || room.problem) this.leave(room?.problem);
     else if (own?.role === 'visitor') this.leave(tr`You have no voice in this room, so you cannot take part in its call.`);
-    else if (this.#confirmed && own?.call === 'preparing') this.leave(tr`The call continues on another device.`);
+    else if (this.#confirmed && own?.call === 'preparing') this.#giveWay();
     else if (room.here && this.#session.stream.online) this.#follow(room, own?.call);
     else for (const member of this.members.values()) member.absent = undefined; // the list says nothing now
+  }
+
+  #giveWay() {
+    this.#replaced = true;
+    this.leave(tr`The call continues on another device.`);
   }
 
   #follow(room: Room, stage?: Stage) {
@@ -338,8 +355,7 @@ export class GroupCall {
     if (lost) this.#announce(this.#stage);
 
     if (this.members.size && this.state === 'joined') this.#accompanied = now;
-    if (this.state === 'joining' && now - this.#accompanied > joinTimeout) this.leave(tr`The call could not be joined.`);
-    else if (now - this.#accompanied > aloneTimeout) this.leave(tr`The call ended because nobody else was in it.`);
+    if (now - this.#accompanied > aloneTimeout) this.leave(tr`The call ended because nobody else was in it.`);
 
     const shown = [...this.members].map(([nick, { link }]) => [nick, link?.speaking, link?.poor]).join();
     if (shown === this.#shown) return;

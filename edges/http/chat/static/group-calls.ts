@@ -3,6 +3,7 @@
 import type { Call } from './call.js';
 import { ringTimeout } from './call-log.js';
 import type { Conversations } from './conversations.js';
+import { isDutyRoom } from './duty-rooms.ts';
 import { GroupCall, participantsOf, sayStep, type Session as CallSession } from './group-call.ts';
 import { acknowledge } from './jingle-channel.js';
 import { bare, resource } from './message.js';
@@ -24,8 +25,8 @@ type Session = CallSession & {
   calls: { active?: Call, live: Call[] },
 };
 
-/** An invitation in a conversation. */
-export interface Offer extends Invite { conversation: string, m: Message }
+/** An invitation in a conversation. duty is the conversation if it is with a duty, which rings during quiet hours too. */
+export interface Offer extends Invite { conversation: string, m: Message, duty?: string }
 
 export class GroupCalls {
   /** The call that is joined, or else the last one. */
@@ -130,7 +131,7 @@ export class GroupCalls {
   #lastOffer(conversation: string): Offer | undefined {
     const talk = this.#session.talks.all.get(conversation), known = [talk?.summary?.preview, ...talk?.messages ?? []];
     const m = known.findLast((each) => readInvite(each?.el)), invite = readInvite(m?.el);
-    return m && invite && { ...invite, conversation, m };
+    return m && invite && { ...invite, conversation, m, duty: isDutyRoom(conversation) ? conversation : undefined };
   }
 
   /** Whether the conversation has a matching message from the invitation on. */
@@ -164,10 +165,10 @@ export class GroupCalls {
     if (offer) this.#timer = setTimeout(() => this.#session.changed(), offer.m.time + ringTimeout - Date.now() + 1);
   }
 
-  /** The invitation that waits for the user's answer. A room does not ring, nor does a stranger. */
+  /** The invitation that waits for the user's answer. An ordinary room does not ring, nor does a stranger. */
   #openOffer(jid: string): Offer | undefined {
     const { rooms, people } = this.#session, room = rooms.at(jid);
-    const rings = room ? rooms.isGroupChat(jid) : !isExternal(jid) || ['from', 'both'].includes(people.roster.get(jid)?.subscription ?? '');
+    const rings = room ? rooms.isGroupChat(jid) || isDutyRoom(jid) : !isExternal(jid) || ['from', 'both'].includes(people.roster.get(jid)?.subscription ?? '');
     const offer = this.#lastOffer(jid), age = Date.now() - (offer?.m.time ?? 0), running = participantsOf(room).length > 0;
     const offeredElsewhere = offer?.room !== jid && age < elsewhereTimeout;
     if (!running && !offeredElsewhere) this.#watched.delete(jid);

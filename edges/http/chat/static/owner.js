@@ -33,7 +33,7 @@ export const permitted = (room, permission) => ({ moderator: ['moderators', 'par
 export const isModerator = (room) => role(room) === 'moderator';
 
 /** Whether the user only reads a room for announcements. */
-export const onlyReads = (room) => !!room?.features?.has('urn:muster:rooms#announcements') && room.people.get(room.nick)?.role === 'visitor';
+export const onlyReads = (room) => isForAnnouncements(room) && room.people.get(room.nick)?.role === 'visitor';
 
 export const maySetTopic = (room) => role(room) === 'moderator' || (role(room) === 'participant' && !!room.openSubject);
 
@@ -83,3 +83,6 @@ export async function destroy(s, jid) {
   await s.stream.set(xml`<query xmlns='${ns.mucOwner}'><destroy/></query>`, jid);
   await s.rooms.quit(jid);
 }
+
+/** @type {(room?: {features?: Set<string>}) => boolean} */
+export const isForAnnouncements = (room) => !!room?.features?.has('urn:muster:rooms#announcements');

@@ -40,14 +40,14 @@ const tabs = async () => (await self.clients.matchAll({ type: 'window', includeU
 
 // The payload is the type notification of feature/messaging/push/web.
 self.addEventListener('push', (event) => event.waitUntil((async () => {
-  const { id, kind, jid, sender, external, domain, room, group, text, missed, call, deleted, urgent, unread, language } = event.data.json();
+  const { id, kind, jid, sender, external, domain, room, group, rings, text, missed, call, deleted, urgent, unread, language } = event.data.json();
   const { tr, trn } = await catalogOf(language);
   const display = { registration: self.registration, icon: 'mark.svg' }, pageOpen = (await tabs()).length > 0;
   if (kind === 'read') await withdrawPushed(display, { kind: 'other', jid, id, title: tr`Muster chat`, body: deleted ? tr`Deleted message` : tr`Read on another device` });
   else if (kind === 'summary') await showPushed(display, { kind, title: tr`Muster chat`, body: trn(unread, '{} unread message', '{} unread messages') }, pageOpen);
   else {
     const who = [external && `[${tr`External`}] `, sender, domain && ` (${domain})`].filter(Boolean).join('');
-    const body = urgent ? tr`Needs your attention` : kind === 'invitation' ? tr`Invites you to a room` : missed ? tr`Missed call` : kind === 'call' ? tr`Voice or video call` : text || tr`New message`;
+    const body = urgent ? tr`Needs your attention` : kind === 'invitation' ? tr`Invites you to a room` : missed ? tr`Missed call` : kind === 'call' || rings ? tr`Voice or video call` : text || tr`New message`;
     // A missed call replaces the notification of its ringing, and has the ID that an open tab uses.
     await showPushed(display, { kind, jid, id: missed ? `missed ${call}` : id, title: group ? tr`${who} in a group chat` : room ? tr`${who} in ${room}` : who, body }, pageOpen);
   }

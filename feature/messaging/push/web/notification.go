@@ -30,6 +30,8 @@ const (
 	maxPayload = recordSize - 200
 )
 
+const nsCallInvites = "urn:xmpp:call-invites:0" // XEP-0482
+
 // notification is one message for one user. The exported fields are the payload that the web chat's worker.js reads.
 type notification struct {
 	ID       string `json:"id,omitempty"` // in the archive
@@ -40,6 +42,7 @@ type notification struct {
 	Domain   string `json:"domain,omitempty"` // of an external sender, unless a room hides it
 	Room     string `json:"room,omitempty"`
 	Group    bool   `json:"group,omitempty"` // the room is a group chat, which has no name
+	Rings    bool   `json:"rings,omitempty"` // the message invites to the room's call
 	Text     string `json:"text,omitempty"`
 	Missed   bool   `json:"missed,omitempty"`  // the caller has given up
 	Call     string `json:"call,omitempty"`    // Jingle ID of a missed call
@@ -123,6 +126,9 @@ func (s *Sender) RoomMessage(m RoomMessage) {
 		by, _ := jid.Parse(m.Author) // zero: no wall applies
 		mentions := mention.Parse(p, mention.RoomNames(s.r.State(), s.r.Messages(), room))
 		local := s.r.Resolve(room).Class == router.ServiceJID
+		rings := p.Has(nsCallInvites, "invite") && (m.GroupChat || duties.IsConversation(room))
+		m.Urgent = m.Urgent || rings
+
 		for u, b := range s.index.readersOf(room, m.Members) {
 			_, member := m.Members[u]
 			if home, ok := s.r.HomeOf(u); !ok || home.Node != s.r.Node() || u == by && !p.Has(stanza.NSBot, "bot") || !local && !member {
@@ -143,7 +149,7 @@ func (s *Sender) RoomMessage(m RoomMessage) {
 			}
 			if m.User = u; cmp.Or(b.level, m.Default).Includes(mention.User{JID: u, Names: []string{b.nick, account.DisplayName}, State: s.r.State()}.In(mentions)) {
 				s.submit(m.Alert, notification{Kind: "room", JID: room.String(), Sender: p.From.Resource, External: !by.IsZero() && s.isExternal(by),
-					Room: name, Group: m.GroupChat, author: by, password: b.password})
+					Room: name, Group: m.GroupChat, Rings: rings, author: by, password: b.password})
 			}
 		}
 	})
