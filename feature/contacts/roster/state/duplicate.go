@@ -19,7 +19,7 @@ func shelveContact(tx *fsm.Tx, from, to string) error {
 	}
 	for _, holder := range holdersOf(tx, from) {
 		item, _ := Own(tx, mustParse(holder), mustParse(from))
-		openBook(tx, mustParse(holder)).drop(item)
+		dropPeerContact(tx, mustParse(holder), item)
 		putShelved(tx, holder, to, fsm.Encode(encodeItem(item)))
 	}
 	return nil

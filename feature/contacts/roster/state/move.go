@@ -10,6 +10,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/log"
 )
 
 // Snapshot encodes a roster, with its pending requests, for Adopt on another cluster.
@@ -144,6 +145,19 @@ func renameContact(tx *fsm.Tx, oldName, newName string, contacts []string) error
 	return nil
 }
 
+// dropPeerContact removes a peer cluster's user from a roster. A request that the holder sent after that user's deletion
+// waits here for the JID's next account, whose approval would give presence to a roster without the item.
+func dropPeerContact(tx *fsm.Tx, holder jid.JID, item Item) {
+	openBook(tx, holder).drop(item)
+	if tx.Version() < log.WaitingRequests {
+		return
+	}
+
+	if request, ok := Own(tx, item.Contact, holder); ok && request.Hidden && request.State() == (State{PendingIn: true}) {
+		openBook(tx, item.Contact).drop(request)
+	}
+}
+
 // deleteContact removes a peer cluster's deleted user from the rosters of local users, as DeleteUser does for a local one.
 func deleteContact(tx *fsm.Tx, name string, contacts []string) error {
 	if err := unshelveContact(tx, name, ""); err != nil {
@@ -152,7 +166,7 @@ func deleteContact(tx *fsm.Tx, name string, contacts []string) error {
 	deleted := mustParse(name)
 	for _, contact := range slices.Concat(contacts, holdersOf(tx, name)) {
 		if item, ok := Own(tx, mustParse(contact), deleted); ok {
-			openBook(tx, mustParse(contact)).drop(item)
+			dropPeerContact(tx, mustParse(contact), item)
 		}
 	}
 	if tx.Version() >= user.SinceHandover { // holdersOf includes the items below, whose first lookup scans all rosters
