@@ -86,11 +86,6 @@ func (s *ciscoSite) archive(owner string, want int) (xml string) {
 	return xml
 }
 
-func (s *ciscoSite) roomConfig(room string) *rooms.Config {
-	have, _ := rooms.Get(s.node.State(), jid.MustParse(room))
-	return have.Config
-}
-
 func TestCiscoFormerUsersAndComparison(t *testing.T) {
 	withCiscoSite(t, func(s *ciscoSite) {
 		t, report, lists := s.t, s.file("report.csv", ""), s.export+"/contact-lists.csv"

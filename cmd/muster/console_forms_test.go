@@ -333,7 +333,8 @@ func (r *accessRig) webhookForms() {
 
 	r.must("room.affiliation", object{"room": ward, "jid": "ci-bot", "affiliation": "member"})
 	form := r.form("do/webhook.create", "bot")
-	if r.answers(form, hook, http.StatusOK, "/hooks/") != r.answers(form, hook, http.StatusOK, "/hooks/") {
+	first := r.answers(form, hook, http.StatusOK, "/hooks/")
+	if repeated := r.answers(form, hook, http.StatusOK, "/hooks/"); repeated != first {
 		r.t.Error("the repeated form shows another URL")
 	}
 	r.refuses(r.form("do/webhook.create", "bot"), hook, "already exists") // a new page has a new form

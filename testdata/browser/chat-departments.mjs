@@ -4,7 +4,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { fileURLToPath } from "node:url";
 
@@ -65,10 +65,7 @@ title: ${u.title}\nou: ${u.department}\ndepartmentNumber: ${u.department}\ntelep
 
 /** @returns {string[]} "JID GROUP" for each of Petra's roster entries */
 function slixmppRoster() {
-  const environment = here("../../.cache/slixmpp"), python = environment + "/bin/python";
-  if (!existsSync(python)) run("python3", ["-m", "venv", environment]);
-  run(python, ["-m", "pip", "install", "--quiet", "--disable-pip-version-check", /^slixmpp==\S+/m.exec(readFileSync(here("../interop/requirements.txt"), "utf8"))[0]]);
-  return run(python, [here("roster.py"), cluster().nodes[0].addresses.client, petra.jid, process.env.NODE_EXTRA_CA_CERTS], password).trim().split("\n").sort();
+  return run(process.env.PYTHON, [here("roster.py"), cluster().nodes[0].addresses.client, petra.jid, process.env.NODE_EXTRA_CA_CERTS], password).trim().split("\n").sort();
 }
 
 async function shot({ page }, name) {

@@ -120,7 +120,7 @@ if [ $# != 0 ]; then
 	exit
 fi
 if [ -n "${ONLY:-}" ]; then
-	[[ $ONLY != *chat-duties* ]] || install_slixmpp
+	[[ $ONLY != *chat-duties* && $ONLY != *chat-departments* ]] || install_slixmpp
 	for name in $ONLY; do node "$HERE/$name.mjs"; done
 	exit
 fi
