@@ -56,8 +56,10 @@ func separatedFromAuthor(r *router.Router, walls router.Walls, reader jid.JID, n
 // earliest holder comes first.
 func possibleAuthors(r fsm.Reader, m *message.Message) []string {
 	from, until := m.Time.Add(-clockSkew), m.Time.Add(clockSkew+time.Nanosecond) // until is exclusive
-	holder, held := user.Get(r, m.From)
-	createdLater := held && !holder.Created.Before(until)
+	createdLater := func() bool {
+		holder, held := user.Get(r, m.From)
+		return held && holder.Created.After(m.Time.Add(clockSkew))
+	}
 
 	names := []string{compliance.PresentName(r, m.From, from)}
 	for {
@@ -65,7 +67,7 @@ func possibleAuthors(r fsm.Reader, m *message.Message) []string {
 		if !ok || !left.After(from) {
 			return names
 		}
-		if next := compliance.PresentName(r, m.From, left); next != m.From || !user.LeftByRename(r, next) && !createdLater {
+		if next := compliance.PresentName(r, m.From, left); next != m.From || !user.LeftByRename(r, next) && !createdLater() {
 			names = append(names, next)
 		}
 		until = left
