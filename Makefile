@@ -162,7 +162,7 @@ bench: ## Benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./router/... ./cmd/internal/scenarios/
 
 bench-compliance: ## Search and export a compliance record of 1,000,000 messages in the embedded store
-	$(GO) test -vet=off -run '^$$' -bench Record -benchtime 1x -timeout 30m ./feature/compliance
+	$(GO) test -vet=off -run '^$$' -bench 'Record|Search' -benchtime 1x -timeout 30m -p 1 ./feature/compliance ./feature/messaging/searchindex
 
 bench-peering: ## First sync of 75,000 users between two clusters, a new user's delay, and the size of the peers' directory
 	$(GO) test -vet=off -run '^$$' -bench Peering -benchtime 1x -timeout 30m -p 1 ./cmd/internal/node ./feature/identity/peers/state

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/log"
 )
 
 // Get implements Reader on the latest applied state.
@@ -47,6 +48,8 @@ type View struct {
 	snap  StoreSnapshot
 	index uint64
 	now   time.Time
+
+	version log.ClusterVersion
 }
 
 // View opens a consistent view of all tables.
@@ -60,7 +63,8 @@ func (m *Machine) View() (*View, error) {
 		_ = snap.Close()
 		return nil, err
 	}
-	return &View{snap: snap, index: binary.BigEndian.Uint64(head), now: timeAt(head[8:])}, nil
+	version := max(log.ClusterVersion(binary.BigEndian.Uint64(head[16:])), log.OldestVersion)
+	return &View{snap: snap, index: binary.BigEndian.Uint64(head), now: timeAt(head[8:]), version: version}, nil
 }
 
 // Get implements Reader.
@@ -78,6 +82,9 @@ func (v *View) ScanBack(t *Table, prefix, before []byte, fn func(key, value []by
 
 // Index implements Reader.
 func (v *View) Index() uint64 { return v.index }
+
+// Version returns the cluster version of the view's rows.
+func (v *View) Version() log.ClusterVersion { return v.version }
 
 // Close releases the view.
 func (v *View) Close() error { return v.snap.Close() }

@@ -8,6 +8,7 @@ import (
 	"sync"
 
 	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/fsm"
 	"muster/internal/fault"
@@ -93,6 +94,7 @@ func written(op fsm.Op) foundRow {
 type snapshot struct {
 	g    *generation
 	snap *pebble.Snapshot
+	fs   vfs.FS
 }
 
 // Get implements fsm.StoreReader.

@@ -270,7 +270,7 @@ func (d *DB) Snapshot() (fsm.StoreSnapshot, error) {
 		g.users.Done()
 		return nil, fault.Wrap(err, fault.Internal, "store.snapshot", d.dir)
 	}
-	return &snapshot{g: g, snap: g.pebble.NewSnapshot()}, nil
+	return &snapshot{g: g, snap: g.pebble.NewSnapshot(), fs: d.opts.FS}, nil
 }
 
 // Flush makes all writes so far durable.

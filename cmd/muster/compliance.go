@@ -13,8 +13,10 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"muster/feature/compliance"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
+	"muster/internal/operation"
 )
 
 type complianceCmd struct {
@@ -115,4 +117,12 @@ func (c *complianceDownloadCmd) look(ctx context.Context, a *app) (line complian
 		}
 	}
 	return line, list.Text
+}
+
+// searchRecord continues a search of the compliance record that the node has cut short.
+func (a *app) searchRecord(o operation.Operation, in *complianceapi.Search) (*complianceapi.Found, error) {
+	return compliance.SearchAll(*in, func(page *complianceapi.Search) (*complianceapi.Found, error) {
+		found := &complianceapi.Found{}
+		return found, a.node.Run(a.ctx, o, page, found)
+	})
 }

@@ -14,6 +14,7 @@ import (
 
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node/operate"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/format/text"
 	"muster/internal/operation"
@@ -251,8 +252,8 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 		}
 	}
 
-	out := reflect.New(o.Output()).Interface()
-	if err := a.node.Run(a.ctx, o, in, out); err != nil {
+	out, err := a.resultOf(o, in)
+	if err != nil {
 		return withFlag(o, err)
 	}
 	fmt.Fprint(a.errs, span.notice())
@@ -265,6 +266,16 @@ func (a *app) do(o operation.Operation, flags reflect.Value) error {
 		return err
 	}
 	return failed(out)
+}
+
+// resultOf runs an operation, and returns a pointer to its result.
+func (a *app) resultOf(o operation.Operation, in any) (any, error) {
+	if search, ok := in.(*complianceapi.Search); ok {
+		return a.searchRecord(o, search)
+	}
+
+	out := reflect.New(o.Output()).Interface()
+	return out, a.node.Run(a.ctx, o, in, out)
 }
 
 // withFlag adds the flag whose value is refused to an error that does not name it.

@@ -10,6 +10,7 @@ import (
 	"unicode"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/admin/complianceapi"
 	"muster/internal/operation"
 )
 
@@ -83,9 +84,17 @@ func (a *app) printResult(result any) error {
 	}
 
 	if operation.IsCutOff(result) {
-		fmt.Fprintln(a.out, "The list is incomplete. To see more, narrow the query or raise its limit (see --help).")
+		fmt.Fprintln(a.out, "The list is incomplete. To see more, "+continuation(result))
 	}
 	return nil
+}
+
+// continuation says how to get the rest of a list.
+func continuation(result any) string {
+	if found, ok := result.(*complianceapi.Found); ok {
+		return "repeat the command with --after " + found.Next
+	}
+	return "narrow the query or raise its limit (see --help)."
 }
 
 func (a *app) printList(list reflect.Value) error {

@@ -54,7 +54,7 @@ func (s source) read(ctx context.Context, q state.Query) (state.Page, error) {
 		return state.Page{}, err
 	}
 	if s.external == nil {
-		return state.Search(s.messages, q, scanBudget), nil
+		return s.local(q)
 	}
 	local, err := s.unexported(q) // first: meanwhile records move to the store, not back
 	if err != nil {
@@ -65,6 +65,17 @@ func (s source) read(ctx context.Context, q state.Query) (state.Page, error) {
 		return state.Page{}, err
 	}
 	return merge(&q, local, remote), nil
+}
+
+// local returns a page of the node's records, from a view so that the search index is used.
+func (s source) local(q state.Query) (state.Page, error) {
+	view, release, err := fsm.Consistent(s.messages)
+	if err != nil {
+		return state.Page{}, err
+	}
+	defer release()
+
+	return state.Search(view, q, scanBudget), nil
 }
 
 // unexported returns a page that has at least the records at or above the export cursor.

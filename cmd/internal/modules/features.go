@@ -56,6 +56,7 @@ import (
 	webpush "muster/feature/messaging/push/web"
 	"muster/feature/messaging/rooms"
 	roomstate "muster/feature/messaging/rooms/state"
+	"muster/feature/messaging/searchindex"
 	"muster/feature/operations/acme"
 	"muster/feature/operations/activity"
 	"muster/feature/operations/audit"
@@ -218,6 +219,7 @@ func Features(release string) []router.Feature {
 		register.New(),
 		devices.New(),
 		history,
+		searchindex.New(),
 		conversations,
 		missed.New(notifier.UserMail(), conversations, interruptions, chosen, nodes),
 		membership.New(groups, marks, peers, relayed),

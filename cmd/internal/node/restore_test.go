@@ -122,7 +122,7 @@ var restoredViews = map[string]restoredView{
 	"PEP":             {"pubsub.nodes pubsub.items pubsub.order pubsub.accounts pubsub.contributed pubsub.retracted", viaIQ("lea", "type='get'", pubsubGet), "guest note"},
 	"pubsub service":  {"pubsub.served pubsub.owners pubsub.created pubsub.quotas", viaIQ("lea", "type='get' to='pubsub.x.test'", pubsubGet), "service note"},
 	"PEP subscribers": {"pubsub.people pubsub.guests pubsub.leases", viaIQ("lea", "type='get'", "<pubsub xmlns='http://jabber.org/protocol/pubsub#owner'><subscriptions node='urn:test:notes'/></pubsub>"), "bob@x.test"},
-	"archive":         {"message.messages message.archives message.origins message.past message.past-ids message.past-times", viaIQ("lea", "type='set'", "<query xmlns='urn:xmpp:mam:2'/>"), "imported line"},
+	"archive":         {"message.messages message.archives message.origins message.past message.past-ids message.past-times message.imports", viaIQ("lea", "type='set'", "<query xmlns='urn:xmpp:mam:2'/>"), "imported line"},
 	"archive by peer": {"message.with message.past-with", viaIQ("lea", "type='set'", "<query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'><field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field>"+
 		"<field var='with'><value>bob@x.test</value></field></x></query>"), "while you were away"},
 	"archive settings": {"archive.prefs", viaIQ("lea", "type='get'", "<prefs xmlns='urn:xmpp:mam:2'/>"), "nobody@x.test"},
@@ -175,6 +175,7 @@ var otherTables = map[string]string{
 	"token.users":   "the FAST token",
 	"blocking.wall-groups blocking.wall-members": "empty from cluster version 7",
 	"compliance.group-holds":                     "an index of compliance.holds",
+	"compliance.adoptions":                       "names the search index, which a restore discards",
 	"groups.sources":                             "written again by the next synchronization",
 	"sso.cutoffs":                                "written only by a revocation, which TestSSO covers",
 	"roles.ended":                                "the console session that was logged out",

@@ -18,9 +18,8 @@ import (
 // request is what a client asks for.
 type request struct {
 	message.Query
-	id     string // of the query, which comes back in each result
-	flip   bool   // the page's messages are sent in reverse order
-	search bool   // it is a full-text search
+	id   string // of the query, which comes back in each result
+	flip bool   // the page's messages are sent in reverse order
 }
 
 // nsText is the search for words in an archive (XEP-0431), and fieldText its field.
@@ -176,23 +175,15 @@ func (req *request) must(fn func(p *stanza.Packet) bool) {
 
 // setText restricts the query to messages whose text has all of the words, or begins of words, whatever their case and accents.
 func (req *request) setText(value string) *stanza.Error {
-	words := strings.Fields(plain(value))
+	words, has := TextMatcher(value)
 	switch {
 	case len(value) > maxWords:
 		return badRequest("too many search words")
 	case len(words) == 0:
 		return nil
 	}
-	req.search = true
-	req.must(func(p *stanza.Packet) bool {
-		text := plain(searchText(p))
-		for _, w := range words {
-			if !strings.Contains(text, w) {
-				return false
-			}
-		}
-		return true
-	})
+	req.Words = words
+	req.must(has)
 	return nil
 }
 

@@ -28,11 +28,12 @@ func (x *revisions) read(ctx context.Context, r fsm.Reader, req *request, room b
 	x.mu.Lock()
 	defer x.mu.Unlock()
 	view, q := x.index.Archive(ctx, r, req.Owner, room), req.Query
-	if req.search {
+	search := len(q.Words) > 0
+	if search {
 		q.Match = func(m *message.Message) bool { return req.Match(m) && view.Apply(new(*m)) == revision.Current }
 	}
 	page, err := message.Read(r, q)
-	for err == nil && !req.search && !applyWithinLimit(view, page.Messages) {
+	for err == nil && !search && !applyWithinLimit(view, page.Messages) {
 		q.Max = len(page.Messages) / 2
 		page, err = message.Read(r, q)
 	}

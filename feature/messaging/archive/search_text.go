@@ -1,7 +1,9 @@
 package archive
 
 import (
+	"bytes"
 	"net/url"
+	"slices"
 	"strings"
 
 	"muster/router/stanza"
@@ -11,6 +13,15 @@ const (
 	nsFileSharing  = "urn:xmpp:sfs:0"           // XEP-0447
 	nsFileMetadata = "urn:xmpp:file:metadata:0" // XEP-0446
 )
+
+// TextMatcher returns the normalized words of a full-text search, and the test of whether a message has them all.
+func TextMatcher(search string) (words []string, has func(*stanza.Packet) bool) {
+	words = strings.Fields(plain(search))
+	return words, func(p *stanza.Packet) bool {
+		text := plain(searchText(p))
+		return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) })
+	}
+}
 
 // searchText returns the text that a full-text search covers: a message's body, and the URL and name of its file.
 func searchText(p *stanza.Packet) string {
@@ -25,6 +36,33 @@ func searchText(p *stanza.Packet) string {
 		parts = append(parts, p.Element(sharing).Find(nsFileMetadata, "file").Find(nsFileMetadata, "name").Text())
 	}
 	return strings.Join(parts, "\n")
+}
+
+// DerivedText returns the text that a search covers in a canonical stanza, if that may be more than the stanza's
+// character data: a decoded URL, or text that is joined around a child element. Otherwise it returns "" without parsing.
+func DerivedText(xml []byte) string {
+	if bytes.IndexByte(xml, '%') < 0 && !hasTextBeforeElement(xml) {
+		return ""
+	}
+
+	p, err := stanza.ParsePacket(xml)
+	if err != nil {
+		return ""
+	}
+	return searchText(p)
+}
+
+func hasTextBeforeElement(xml []byte) bool {
+	for {
+		i := bytes.IndexByte(xml, '<')
+		if i < 0 || i == len(xml)-1 {
+			return false
+		}
+		if i > 0 && xml[i-1] != '>' && xml[i+1] != '/' {
+			return true
+		}
+		xml = xml[i+1:]
+	}
 }
 
 // appendWithDecodedURL appends a text and, if it is a URL, its path without percent-encoding. Many clients name a file

@@ -128,50 +128,6 @@ func (q *Query) Order(a, b Position) int {
 	return a.Compare(b)
 }
 
-// Bounds of a page.
-const (
-	MaxPageBytes = 4 << 20 // of stanzas, beyond which a page ends early
-	indexBatch   = 512     // positions that are read from an index at once
-)
-
-// Search returns a page of the records on this node. It examines about budget records at most.
-func Search(r fsm.Reader, q Query, budget int) (page Page) {
-	var ranges []Stay // of the index; Room is any subject
-	for _, s := range q.Subjects() {
-		ranges = append(ranges, Stay{Room: s})
-	}
-	if ranges == nil {
-		if ranges = q.Stays; len(ranges) == 0 {
-			ranges = []Stay{{}}
-		}
-	}
-	for size := 0; ; {
-		var batch []Position
-		for _, s := range ranges {
-			batch = append(batch, positions(r, s.Room, q.within(s))...)
-		}
-		slices.SortFunc(batch, q.Order)
-		batch = slices.Compact(batch)
-		for _, at := range batch[:min(len(batch), indexBatch)] {
-			if rec, ok := Get(r, at.Number); ok && q.Matches(&rec) {
-				if len(page.Records) >= q.Max || size > MaxPageBytes {
-					page.Next = q.After
-					return page
-				}
-				page.Records, size = append(page.Records, rec), size+len(rec.XML)
-			}
-			q.After = at
-		}
-		if len(batch) < indexBatch {
-			return page
-		}
-		if budget -= indexBatch; budget <= 0 {
-			page.Next = q.After
-			return page
-		}
-	}
-}
-
 // within returns the query with its time range narrowed to a stay.
 func (q Query) within(s Stay) *Query {
 	if s.From.After(q.Start) {

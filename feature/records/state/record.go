@@ -1,6 +1,7 @@
 package state
 
 import (
+	"cmp"
 	"crypto/sha256"
 	"encoding/binary"
 	"slices"
@@ -88,10 +89,14 @@ func (r *Record) Position() Position { return Position{r.Time, r.Number} }
 func (p Position) IsZero() bool { return p.Time.IsZero() }
 
 // Compare orders by time, then by number.
-func (p Position) Compare(q Position) int { return slices.Compare(p.key(), q.key()) }
+func (p Position) Compare(q Position) int {
+	return cmp.Or(cmp.Compare(p.micros(), q.micros()), cmp.Compare(p.Number, q.Number))
+}
+
+func (p Position) micros() uint64 { return uint64(max(p.Time.UnixMicro(), 0)) }
 
 func (p Position) key() []byte {
-	return binary.BigEndian.AppendUint64(numberKey(uint64(max(p.Time.UnixMicro(), 0))), p.Number)
+	return binary.BigEndian.AppendUint64(numberKey(p.micros()), p.Number)
 }
 
 // Bare returns a JID without its resource.

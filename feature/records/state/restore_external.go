@@ -132,5 +132,6 @@ func adoptRecord(tx *fsm.Tx, body *compliancepb.Adopted) error {
 	if Has(tx, body.Number) {
 		return nil
 	}
+	noteAdoption(tx)
 	return insertAt(tx, body.Number, body.Record)
 }

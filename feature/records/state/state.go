@@ -79,7 +79,7 @@ const moduleName = "feature/records/state"
 func MessageModule() fsm.Module {
 	return fsm.Module{
 		Name:   moduleName,
-		Tables: []*fsm.Table{Records, index, once, Cursors},
+		Tables: []*fsm.Table{Records, index, once, Cursors, adoptions},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceRecord: fsm.Handle(record), log.ComplianceCursor: fsm.Handle(moveCursor),
 			log.ComplianceExpire: fsm.Handle(expire), log.ComplianceDrop: fsm.Handle(drop), log.ComplianceJournal: changeJournal, log.RecordAdopt: fsm.Handle(adoptRecord)},
 	}

@@ -34,8 +34,10 @@ func (r *Record) searched() string {
 	if r.Transfer != nil {
 		return r.Transfer.Name
 	}
-	return strings.Join(r.lines(func(_, attribute string) bool { return !technical[attribute] }), "\n")
+	return strings.Join(r.lines(isSearched), "\n")
 }
+
+func isSearched(_, attribute string) bool { return !technical[attribute] }
 
 func dropInvisible(r rune) rune {
 	if r >= 0x80 && unicode.Is(unicode.Cf, r) {
@@ -63,39 +65,46 @@ var (
 
 // lines returns the text of the stanza's descendants, a line for each element and for each attribute that is wanted.
 func (r *Record) lines(wanted func(element, attribute string) bool) (lines []string) {
-	var (
-		line       strings.Builder
-		attributes []string
-	)
-	flush := func() {
-		if strings.TrimSpace(line.String()) != "" {
-			lines = append(lines, line.String())
-		}
-		line.Reset()
-	}
-	eachTag(r.XML, func(t tag) {
-		name := localName(t.name)
-		if !inline[name] {
-			flush()
-		}
-		line.WriteString(html.UnescapeString(t.text))
-		for rest := t.attributes; t.level > 1; {
-			var key, value string
-			if key, value, rest = nextAttribute(rest); key == "" {
-				break
-			}
-			if strings.TrimSpace(value) != "" && !strings.HasPrefix(key, "xmlns:") && wanted(name, localName(key)) {
-				attributes = append(attributes, html.UnescapeString(value))
-			}
-		}
-	})
-	flush()
+	var attributes []string
+	r.eachText(wanted, func(line string) { lines = append(lines, line) }, func(value string) { attributes = append(attributes, value) })
 	for _, value := range attributes {
 		if !slices.Contains(lines[:min(len(lines), maxCompared)], value) {
 			lines = append(lines, value)
 		}
 	}
 	return lines
+}
+
+// eachText calls line with the text of each of the stanza's descendants, and attribute with each wanted attribute's value.
+func (r *Record) eachText(wanted func(element, attribute string) bool, line, attribute func(string)) {
+	pieces := make([]string, 0, 4)
+	flush := func() {
+		if text := strings.Join(pieces, ""); strings.TrimSpace(text) != "" {
+			line(text)
+		}
+		pieces = pieces[:0]
+	}
+
+	eachTag(r.XML, func(t tag) {
+		name := localName(t.name)
+		if len(pieces) > 0 && !inline[name] {
+			flush()
+		}
+		if t.text != "" {
+			pieces = append(pieces, html.UnescapeString(t.text))
+		}
+
+		for rest := t.attributes; t.level > 1; {
+			var key, value string
+			if key, value, rest = nextAttribute(rest); key == "" {
+				break
+			}
+			if strings.TrimSpace(value) != "" && !strings.HasPrefix(key, "xmlns:") && wanted(name, localName(key)) {
+				attribute(html.UnescapeString(value))
+			}
+		}
+	})
+	flush()
 }
 
 // maxCompared bounds the search for repeated lines.

@@ -249,7 +249,7 @@ func (s *source) walkNumbered(part span, back bool, fn func(m *Message) bool) {
 		walkMoved()
 	}
 	if going {
-		s.scan(part, back, func(n uint64) bool {
+		s.scanCandidates(part, back, func(n uint64) bool {
 			m, ok := ByNumber(s.r, n)
 			going = !ok || fn(&m)
 			return going

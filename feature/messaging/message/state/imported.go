@@ -31,7 +31,7 @@ const MaxPastID = 256
 func PastModule() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/messaging/message/state",
-		Tables:   []*fsm.Table{PastMessages, pastWith, pastIDs, pastTimes},
+		Tables:   []*fsm.Table{PastMessages, pastWith, pastIDs, pastTimes, imports},
 		Handlers: map[log.Kind]fsm.Handler{log.PastPut: fsm.Handle(putPast), log.PastRemove: fsm.Handle(removePast)},
 	}
 }
@@ -123,6 +123,7 @@ func putPast(tx *fsm.Tx, body *messagepb.Past) error {
 	tx.Insert(pastWith, append(fsm.Prefix(body.Owner, body.Other), key...), nil)
 	tx.Insert(pastTimes, key, []byte(body.Owner))
 	tx.Put(pastIDs, byID, key)
+	noteImport(tx, body.Owner)
 	tx.SetResult([]byte{1})
 	return nil
 }

@@ -15,6 +15,7 @@ import (
 const (
 	maxCount    = 1000 // messages that are counted; a larger range comes without a count
 	maxMatching = 1000 // messages that Match looks at; then the page ends, and says where
+	maxSearched = 5000 // likewise with Words: the messages that are not indexed yet, and the search index's false candidates
 )
 
 // Query asks for a page of an archive (XEP-0313 section 4, XEP-0059). Its zero
@@ -33,6 +34,7 @@ type Query struct {
 	MaxBytes      int    // of the page's stanzas, unless the first alone is larger; 0: no limit
 
 	Match func(*Message) bool // if not nil: what a message must fulfil besides
+	Words []string            // substrings of the text of every message that Match accepts, for the search index
 }
 
 // Page is the answer to a query, in the order of the archive.
@@ -206,7 +208,7 @@ func (s *source) walk(part span, back bool, fn func(m *Message) bool) {
 		return
 	}
 	pull, stop := iter.Pull(func(yield func(*Message) bool) {
-		s.scanPast(part, back, func(at place) bool {
+		s.scanImportedCandidates(part, back, func(at place) bool {
 			value, _ := s.r.Get(PastMessages, pastKey(s.q.Owner, at))
 			m := pastMessage(s.q.Owner, at, value)
 			return yield(&m)
@@ -307,10 +309,15 @@ func (m *Message) Other(owner string) string {
 // collect fills the page with the first or the last messages of a span.
 func (s *source) collect(part span, p *Page) {
 	looked, bytes, last := 0, 0, Message{}
+	limit := maxMatching
+	if len(s.q.Words) > 0 {
+		limit = maxSearched
+	}
+
 	p.Complete = true
 	s.walk(part, s.q.Last, func(m *Message) bool {
 		if looked++; s.q.Match != nil {
-			if looked > maxMatching {
+			if looked > limit {
 				p.Complete = false
 				return false
 			}
@@ -326,7 +333,7 @@ func (s *source) collect(part span, p *Page) {
 		p.Messages = append(p.Messages, *m)
 		return true
 	})
-	s.mark(p, last, looked > maxMatching)
+	s.mark(p, last, looked > limit)
 }
 
 // mark says where the page begins and ends. One that ended because Match had

@@ -132,6 +132,7 @@ func redatePast(tx *fsm.Tx, now time.Time) (more bool) {
 		tx.Delete(pastWith, append(with, from.key()...))
 		tx.Delete(pastTimes, from.key())
 		tx.Save(PastMessages, pastKey(owner, to), &row)
+		noteImport(tx, owner)
 		tx.Put(pastWith, append(with, to.key()...), nil)
 		tx.Put(pastTimes, to.key(), []byte(owner))
 		tx.Put(pastIDs, fsm.Key(owner, row.Id), to.key())

@@ -249,6 +249,7 @@ func (w *rewriter) rewritePast(owner string, at place) {
 	owner, row.Other = user.RenameJID(owner, w.from, w.to), user.RenameJID(row.Other, w.from, w.to)
 	row.Xml = user.RenameInStanza(row.Xml, w.from, w.to)
 	tx.Save(PastMessages, pastKey(owner, at), &row)
+	noteImport(tx, owner)
 	tx.Put(pastWith, append(fsm.Prefix(owner, row.Other), at.key()...), nil)
 	tx.Put(pastIDs, fsm.Key(owner, row.Id), at.key())
 	tx.Put(pastTimes, at.key(), []byte(owner))

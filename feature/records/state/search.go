@@ -1,0 +1,154 @@
+package state
+
+import (
+	"encoding/binary"
+	"math"
+	"slices"
+
+	"muster/fsm"
+	"muster/internal/gramindex"
+)
+
+// Bounds of a page.
+const (
+	MaxPageBytes = 4 << 20 // of stanzas, beyond which a page ends early
+	indexBatch   = 512     // positions that are read from an index at once
+
+	skipsPerRecord = 32      // positions that the search index excludes in the time that one record takes
+	maxCandidates  = 200_000 // records that a search reads in order of number, in about a second
+)
+
+// Search returns a page of the records on this node. It examines about budget records at most. If r is a fsm.View, it
+// skips the records that the search index excludes, and may exceed the budget to complete the page.
+func Search(r fsm.Reader, q Query, budget int) Page {
+	s := search{r: r, q: q, selection: SearchIndex(r).Select(q.indexQuery())}
+	for _, subject := range q.Subjects() {
+		s.ranges = append(s.ranges, Stay{Room: subject})
+	}
+	if s.ranges == nil {
+		s.ranges = q.Stays
+	}
+
+	everyRecord := len(s.ranges) == 0
+	if everyRecord {
+		s.ranges = []Stay{{}}
+	}
+
+	// A short walk answers a query with many matches or a narrow time range. Any other has few candidates, if it has matches.
+	finished := everyRecord && s.selection != nil && (s.walk(budget, 1) || s.readCandidates())
+	if !finished && !s.walk(budget, skipsPerRecord) {
+		s.page.Next = s.q.After
+	}
+	return s.page
+}
+
+// search fills one page. q.After is how far it has come.
+type search struct {
+	r         fsm.Reader
+	q         Query
+	selection *gramindex.Selection
+	ranges    []Stay // of the table index; Room is any subject
+
+	page Page
+	size int // of the page's stanzas
+}
+
+// walk goes on in order of position, and reports whether it has finished the page within a budget of records. A number
+// of excluded positions counts as one record.
+func (s *search) walk(budget, skipsPerRecord int) (finished bool) {
+	for examined, skipped := 0, 0; ; {
+		var batch []Position
+		for _, part := range s.ranges {
+			batch = append(batch, positions(s.r, part.Room, s.q.within(part))...)
+		}
+		slices.SortFunc(batch, s.q.Order)
+		batch = slices.Compact(batch)
+
+		for _, at := range batch[:min(len(batch), indexBatch)] {
+			if s.selection.Excludes(gramindex.Key{Low: at.Number}) {
+				skipped++
+				s.q.After = at
+				continue
+			}
+
+			examined++
+			if !s.examine(at) {
+				return true
+			}
+		}
+
+		if len(batch) < indexBatch {
+			return true
+		}
+		if examined+skipped/skipsPerRecord >= budget {
+			return false
+		}
+	}
+}
+
+// examine adds a record to the page if it matches. It returns false if the page has no room for it.
+func (s *search) examine(at Position) bool {
+	if rec, ok := Get(s.r, at.Number); ok && s.q.Matches(&rec) {
+		if len(s.page.Records) >= s.q.Max || s.size > MaxPageBytes {
+			s.page.Next = s.q.After
+			return false
+		}
+
+		s.page.Records = append(s.page.Records, rec)
+		s.size += len(rec.XML)
+	}
+
+	s.q.After = at
+	return true
+}
+
+// readCandidates finishes the page from all records that the search index does not exclude, unless those are too many.
+func (s *search) readCandidates() (finished bool) {
+	ranges, few := s.candidates()
+	if !few {
+		return false
+	}
+
+	var matches []Position
+	for _, part := range ranges {
+		Each(s.r, part.From.Low, func(rec *Record) bool {
+			inside := rec.Number < part.To.Low
+			if inside && s.q.Matches(rec) {
+				matches = append(matches, rec.Position())
+			}
+			return inside
+		})
+	}
+
+	slices.SortFunc(matches, s.q.Order)
+	for _, at := range matches {
+		if !s.examine(at) {
+			break
+		}
+	}
+	return true
+}
+
+// candidates returns the ranges of numbers that the search index does not exclude, if they have at most maxCandidates records.
+func (s *search) candidates() (ranges []gramindex.Range, few bool) {
+	count := 0
+	for part := range s.selection.Candidates(gramindex.Range{To: gramindex.Key{Low: math.MaxUint64}}) {
+		before := count
+		s.r.Scan(Records, nil, numberKey(part.From.Low), func(k, _ []byte) bool {
+			if binary.BigEndian.Uint64(k) >= part.To.Low {
+				return false
+			}
+
+			count++
+			return count <= maxCandidates
+		})
+
+		if count > maxCandidates {
+			return nil, false
+		}
+		if count > before {
+			ranges = append(ranges, part)
+		}
+	}
+	return ranges, true
+}
