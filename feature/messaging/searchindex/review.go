@@ -28,6 +28,7 @@ type progress struct {
 	Format   string    `json:"format"`
 	Imported uint64    `json:"imported"` // message.LastImport when it began
 	Swept    time.Time `json:"swept"`
+	Pending  bool      `json:"pending"` // the disk was too full to index all archives
 }
 
 // readProgress returns the zero progress unless there is a valid one for this format.
@@ -47,7 +48,7 @@ func readProgress(files fsm.Derived) progress {
 
 func (p progress) write(files fsm.Derived) error {
 	p.Format = gramindex.Format
-	text, _ := json.Marshal(p) // cannot fail: a number and a time
+	text, _ := json.Marshal(p) // cannot fail: plain values
 	return files.Write(progressFile, text)
 }
 
@@ -68,8 +69,12 @@ func (f *Feature) review(ctx context.Context, now time.Time) error {
 
 	age := now.Sub(done.Swept)
 	sweep := age >= sweepEvery || age < 0
-	if !sweep && next.Imported == done.Imported {
+	switch {
+	case sweep:
+	case next.Imported == done.Imported && !done.Pending:
 		return nil
+	case !f.hasSpace():
+		return jobs.ErrSkipped
 	}
 
 	p := newPacer(ctx)
@@ -79,7 +84,12 @@ func (f *Feature) review(ctx context.Context, now time.Time) error {
 			return err
 		}
 	}
-	if err := f.reviewImported(p, done.Imported, sweep); err != nil {
+
+	due := func(owner string) bool {
+		return sweep || done.Pending || message.LastImport(f.messages, owner) > done.Imported
+	}
+	next.Pending, err = f.reviewImported(p, sweep, due)
+	if err != nil {
 		return err
 	}
 
@@ -91,46 +101,46 @@ func (f *Feature) review(ctx context.Context, now time.Time) error {
 	})
 }
 
-// reviewImported indexes the archives with imports after a number; with sweep, it sweeps and indexes all. It then
-// removes the outdated series. Without disk space it still removes what it can, and returns jobs.ErrSkipped.
-func (f *Feature) reviewImported(p *pacer, after uint64, sweep bool) (skipped error) {
+// reviewImported indexes the archives that are due, sweeps all if asked to, and removes the outdated series. pending
+// reports that the disk was too full for an archive.
+func (f *Feature) reviewImported(p *pacer, sweep bool, due func(owner string) bool) (pending bool, err error) {
 	outdated := map[string]bool{}
-	err := f.withView(func(view fsm.Reader) error {
+	err = f.withView(func(view fsm.Reader) error {
 		for _, name := range fsm.DerivedOf(view).List(message.ImportedIndexDir) {
 			outdated[path.Join(message.ImportedIndexDir, name)] = true
 		}
 		return nil
 	})
 	if err != nil {
-		return err
+		return false, err
 	}
 
 	for owner := range message.ImportedOwners(f.messages) {
 		dir := message.ImportedIndex(f.messages, owner).Dir
 		if sweep && outdated[dir] {
 			if err := f.sweep(p, func(view fsm.Reader) gramindex.Builder { return f.importedBuilder(view, owner) }); err != nil {
-				return err
+				return false, err
 			}
 		}
 		delete(outdated, dir)
 
 		err := p.rest()
-		if sweep || message.LastImport(f.messages, owner) > after {
+		if due(owner) {
 			err = f.indexImported(p, owner, dir)
 		}
 		if errors.Is(err, jobs.ErrSkipped) {
-			skipped = err
+			pending = true
 		} else if err != nil {
-			return err
+			return false, err
 		}
 	}
 
 	for dir := range outdated {
 		if err := f.withView(func(view fsm.Reader) error { return fsm.DerivedOf(view).Remove(dir) }); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return skipped
+	return pending, nil
 }
 
 // indexImported completes the series in dir, unless the archive is small. It leaves an archive whose import is still
