@@ -22,6 +22,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
 	"muster/internal/gramindex"
+	"muster/internal/storage/smallfile"
 	"muster/log"
 	"muster/router/stanza"
 )
@@ -117,6 +118,19 @@ func (w *world) write(t *rapid.T, entry func() *log.Entry) {
 	}
 }
 
+// syncDirectories lets the index's files survive a crash, which is the harder case.
+func (w *world) syncDirectories(dir string) {
+	if info, err := w.fs.Stat(dir); err != nil || !info.IsDir() {
+		return
+	}
+
+	names, _ := w.fs.List(dir) // a replaced generation may vanish meanwhile
+	for _, name := range names {
+		w.syncDirectories(path.Join(dir, name))
+	}
+	_ = smallfile.SyncDir(w.fs, dir)
+}
+
 func (w *world) actions() map[string]func(*rapid.T) {
 	return map[string]func(*rapid.T){
 		"chat": func(t *rapid.T) {
@@ -164,6 +178,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 			}
 		},
 		"crash": func(*rapid.T) { // later entries differ from the lost ones, as after a forced recovery
+			w.syncDirectories(w.dir)
 			survived := w.fs.(*vfs.MemFS).CrashClone(vfs.CrashCloneCfg{})
 			w.close()
 			w.fs = survived
