@@ -77,7 +77,7 @@ type Registry struct {
 	rewrite             []func(*Ctx, *stanza.Packet) *stanza.Packet
 	filters             []Filter
 	sessionFilter       func(*Ctx, *Attached, *stanza.Packet) bool
-	onWalls             []func(Walls)
+	onWalls             []func(WallChange)
 	onStopped           []func(*Ctx, *stanza.Packet, Stopper)
 	onRejected          func(p *stanza.Packet, v Verdict, cause Rejection)
 	presenceFilters     []Filter

@@ -31,22 +31,34 @@ func (r *Router) Separated(a, b jid.JID) bool {
 	return w != nil && w.Separates(a, b)
 }
 
-// SetWalls replaces the current ethical walls with w, which is nil if there are none. It must not be called
-// concurrently.
-func (r *Router) SetWalls(w Walls) {
-	before := r.Walls()
+// WallChange says whom a new snapshot of the walls may affect. Its sets are shared and must not be modified.
+type WallChange struct {
+	Before Walls // nil if there were none
+
+	// Of two JIDs whose separation has begun or ended, at least one is in Moved, unless BetweenDomains is set.
+	Moved          map[jid.JID]bool
+	BetweenDomains bool
+
+	// Each of the two is in Members, or in one of Domains or below it.
+	Members map[jid.JID]bool
+	Domains map[string]bool
+}
+
+// SetWalls replaces the current ethical walls with w, which is nil if there are none, and fills in change.Before. It
+// must not be called concurrently.
+func (r *Router) SetWalls(w Walls, change WallChange) {
+	change.Before = r.Walls()
 	r.walls.Store(&w)
-	if before == nil && w == nil {
+	if change.Before == nil && w == nil {
 		return
 	}
 	for _, fn := range r.reg.onWalls {
-		r.guard("walls", func() { fn(before) })
+		r.guard("walls", func() { fn(change) })
 	}
 }
 
-// OnWalls registers fn to run after the ethical walls or their members have changed. fn receives the previous walls,
-// which may be nil, and must not block.
-func (g *Registry) OnWalls(fn func(before Walls)) { g.onWalls = append(g.onWalls, fn) }
+// OnWalls registers fn to run after the ethical walls or their members have changed. fn must not block.
+func (g *Registry) OnWalls(fn func(WallChange)) { g.onWalls = append(g.onWalls, fn) }
 
 // WallText is the error text for a stanza that an ethical wall blocks.
 const WallText = "an ethical wall of your organization does not allow this communication"

@@ -114,8 +114,8 @@ func (f *Feature) withdrawDirected(c *router.Ctx, at *router.Attached) {
 }
 
 // wallsChanged hides and shows presence across the walls that came and went.
-func (f *Feature) wallsChanged(before router.Walls) {
-	r := f.reg.Router()
+func (f *Feature) wallsChanged(change router.WallChange) {
+	r, before := f.reg.Router(), change.Before
 	now, affected := r.Walls(), map[jid.JID]bool{}
 	for _, n := range cluster.Nodes(r.State()) {
 		r.PresenceStore().Each(n.ID, func(row presencestore.Row) bool {

@@ -18,7 +18,7 @@ type Store struct {
 	keys []string // keys of the rows map, in sorted order
 	rows map[string][]byte
 
-	gets, scans atomic.Uint64
+	gets, scans, scanned atomic.Uint64
 }
 
 var _ fsm.Store = (*Store)(nil)
@@ -38,6 +38,7 @@ func (s *Store) Get(key []byte) ([]byte, bool, error) {
 // Scan implements fsm.StoreReader. Writes during the scan are not seen by it.
 func (s *Store) Scan(lower, upper []byte, fn func(key, value []byte) bool) error {
 	for _, p := range s.between(lower, upper) {
+		s.scanned.Add(1)
 		if !fn([]byte(p.k), bytes.Clone(p.v)) {
 			break
 		}
@@ -49,6 +50,7 @@ func (s *Store) Scan(lower, upper []byte, fn func(key, value []byte) bool) error
 func (s *Store) ScanBack(lower, upper []byte, fn func(key, value []byte) bool) error {
 	found := s.between(lower, upper)
 	for i := len(found) - 1; i >= 0; i-- {
+		s.scanned.Add(1)
 		if !fn([]byte(found[i].k), bytes.Clone(found[i].v)) {
 			break
 		}
@@ -61,6 +63,9 @@ func (s *Store) Gets() uint64 { return s.gets.Load() }
 
 // Scans returns the number of Scan and ScanBack calls so far.
 func (s *Store) Scans() uint64 { return s.scans.Load() }
+
+// Reads returns the number of Get calls, scans and scanned rows so far.
+func (s *Store) Reads() uint64 { return s.Gets() + s.Scans() + s.scanned.Load() }
 
 type pair struct {
 	k string

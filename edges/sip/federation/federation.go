@@ -173,7 +173,7 @@ func openFederation(n *edges.Node) (monitor.Service, error) {
 			}
 		})
 	})
-	reg.OnWalls(func(router.Walls) { s.ifActive(func(r *fedRun) { r.soon(func() { r.reconcile(true) }) }) })
+	reg.OnWalls(func(router.WallChange) { s.ifActive(func(r *fedRun) { r.soon(func() { r.reconcile(true) }) }) })
 	reg.Watch(user.Table, func(c fsm.Change) {
 		s.ifActive(func(r *fedRun) {
 			if u, err := jid.Parse(string(c.Key)); err == nil {

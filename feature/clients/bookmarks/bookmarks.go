@@ -56,7 +56,10 @@ func (f *Feature) takeOver(c *router.Ctx) {
 // nil if there is nothing to convert. Creating the node without them would hide those bookmarks.
 func (f *Feature) Convert(r fsm.Reader, owner jid.JID) []*log.Entry {
 	stored, ok := privatestate.Get(r, owner, "storage", storageNS)
-	if _, done := state.GetNode(r, owner, node); !ok || done {
+	if !ok {
+		return nil
+	}
+	if _, done := state.GetNode(r, owner, node); done {
 		return nil
 	}
 	el, err := stanza.ParseElement(stored)

@@ -66,6 +66,9 @@ type side struct {
 	presumed bool // only presumed memberships give the position, so that of the domain counts too
 }
 
+// bothSides is side.which for A and B together.
+const bothSides = 3
+
 // wall is a wall of this cluster or of a peer.
 type wall struct {
 	state.Wall
@@ -256,7 +259,7 @@ func (w *walls) between(a, b jid.JID) *wall {
 func (w *walls) dividing(first, second []side) *wall {
 	for _, y := range second {
 		for _, x := range first {
-			if x.wall == y.wall && x.which|y.which == 3 {
+			if x.wall == y.wall && x.which|y.which == bothSides {
 				return &w.all[x.wall]
 			}
 		}
@@ -326,10 +329,11 @@ func (f *Feature) refreshWalls(index uint64) {
 	}
 	f.compiled.index = f.r.State().Index()
 	var next router.Walls
-	if w := compile(f.r.State(), f.r.IsLocalDomain, f.mesh.HasDomain); w != nil {
+	w := compile(f.r.State(), f.r.IsLocalDomain, f.mesh.HasDomain)
+	if w != nil {
 		next = w
 	}
-	f.r.SetWalls(next)
+	f.r.SetWalls(next, changeBetween(f.walls(), w))
 	if f.compiled.changed != nil {
 		close(f.compiled.changed)
 		f.compiled.changed = nil

@@ -184,6 +184,6 @@ func Watch(reg *router.Registry, fn func(c *router.Ctx)) {
 			r.ActiveBackground(follower, fn)
 		}
 	})
-	reg.OnWalls(func(router.Walls) { notifyAll() })
+	reg.OnWalls(func(router.WallChange) { notifyAll() })
 	reg.OnReload(notifyAll)
 }

@@ -69,8 +69,16 @@ func (q *queue[T]) len() int {
 type backlog struct {
 	all          atomic.Bool
 	rooms, users queue[string]
+	walled       queue[string] // users whose position at an ethical wall has changed
 	pairs        queue[pair]
 	peers        sync.Map // peer ID → *queue[pair]
+
+	// hadWalls is set by any change of walls. A room may lose an owner after the last wall, and before walled leads to it.
+	hadWalls atomic.Bool
+
+	// expected has the records that the job's step writes, until the next step begins. They need no second comparison:
+	// any change since the first is still queued.
+	expected atomic.Pointer[map[pair]state.Record]
 
 	stalled map[uint32]time.Time // when the wait for a node last failed; only the job's step uses it
 }
@@ -87,7 +95,39 @@ func (b *backlog) peer(id string) *queue[pair] {
 }
 
 func (b *backlog) empty() bool {
-	return !b.all.Load() && b.rooms.len()+b.users.len()+b.pairs.len() == 0
+	return !b.all.Load() && b.rooms.len()+b.users.len()+b.walled.len()+b.pairs.len() == 0
+}
+
+// expect notes the updates that the job's step is about to write.
+func (b *backlog) expect(updates []update) {
+	records := make(map[pair]state.Record, len(updates))
+	for _, u := range updates {
+		records[u.pair] = u.Record
+	}
+	b.expected.Store(&records)
+}
+
+func (b *backlog) expects(p pair, ch fsm.Change) bool {
+	records := b.expected.Load()
+	if records == nil {
+		return false
+	}
+	record, ok := (*records)[p]
+	return ok && record == state.After(ch)
+}
+
+// addWallChange queues the users who have moved. A wall takes a bookmark only from a member whom it separates from an
+// owner, and either of the two leads to the room.
+func (b *backlog) addWallChange(change router.WallChange) {
+	b.hadWalls.Store(true)
+	if change.BetweenDomains {
+		b.all.Store(true)
+		return
+	}
+
+	for who := range change.Moved { // order: each by itself
+		b.walled.add(true, who.String())
+	}
 }
 
 // next returns the next pairs. It lists the pairs of users and rooms only as they are needed, which bounds the memory.
@@ -98,8 +138,12 @@ func (b *backlog) next(r fsm.Reader) (batch []pair, bulk bool) {
 		}
 		b.rooms.add(true, state.Rooms(r)...)
 	}
+	walled, _ := b.walled.take(state.MaxChanges)
+	for _, name := range walled {
+		b.rooms.add(true, rooms.Guarded(r, name)...)
+	}
 	names, _ := b.users.take(state.MaxChanges)
-	for _, name := range names {
+	for _, name := range slices.Concat(names, walled) {
 		for _, room := range slices.Concat(rooms.Listing(r, name), state.RoomsOf(r, name)) {
 			b.pairs.add(true, pair{room, name})
 		}
@@ -133,7 +177,10 @@ func (f *Feature) watch(reg *router.Registry) {
 	on(rooms.Affiliations, func(b *backlog, ch fsm.Change, key []string) {
 		b.pairs.add(false, pair{key[0], key[1]})
 		_, now, _ := rooms.DecodePerson(ch)
-		if isDomain := !strings.Contains(key[1], "@"); isDomain || f.r.Walls() != nil && max(now.Affiliation, rooms.FormerAffiliation(ch)) == rooms.Owner {
+		isDomain := !strings.Contains(key[1], "@")
+		wallsCount := f.r.Walls() != nil || b.hadWalls.Load()
+		ownerCounts := wallsCount && max(now.Affiliation, rooms.FormerAffiliation(ch)) == rooms.Owner
+		if isDomain || ownerCounts {
 			b.rooms.add(false, key[0])
 		}
 	})
@@ -155,14 +202,19 @@ func (f *Feature) watch(reg *router.Registry) {
 	})
 	on(user.MoveTable, func(b *backlog, _ fsm.Change, key []string) { b.users.add(true, key[0]) })
 	// A record may have been written on the basis of an older state, or have moved to another JID.
-	on(state.Records, func(b *backlog, _ fsm.Change, key []string) { b.pairs.add(true, pair{key[0], key[1]}) })
+	reg.Watch(state.Records, func(ch fsm.Change) {
+		key := fsm.SplitKey(ch.Key)
+		p := pair{key[0], key[1]}
+		if b := f.backlog.Load(); b != nil && !b.expects(p, ch) {
+			note(func(b *backlog) { b.pairs.add(true, p) })
+		}
+	})
 	on(config.SettingTable, func(b *backlog, _ fsm.Change, key []string) {
 		if key[0] == bookmarkMembers.Name() {
 			b.all.Store(true)
 		}
 	})
 	f.mesh.OnMoved(func(who jid.JID) { note(func(b *backlog) { b.users.add(true, who.String()) }) })
-	everything := func() { note(func(b *backlog) { b.all.Store(true) }) }
-	reg.OnWalls(func(router.Walls) { everything() })
-	reg.OnReload(everything)
+	reg.OnWalls(func(change router.WallChange) { note(func(b *backlog) { b.addWallChange(change) }) })
+	reg.OnReload(func() { note(func(b *backlog) { b.all.Store(true) }) })
 }

@@ -34,13 +34,16 @@ type room struct {
 	rooms.Room
 	exists bool
 	adds   bool // new members get a bookmark
+	groups func() []string
 	owners func() []jid.JID
 }
 
 func (f *Feature) loadRoom(where jid.JID) *room {
 	stored, exists := rooms.Get(f.r.State(), where)
+	stored.JID = where // also if it does not exist
 	adds := bookmarkMembers.Get(f.r.State(), 0) || rooms.IsGroupChat(f.r.State(), where) || duties.IsConversation(where)
-	return &room{stored, exists, adds, sync.OnceValue(func() (owners []jid.JID) {
+	groups := sync.OnceValue(func() []string { return rooms.GroupsOf(f.r.State(), where) })
+	return &room{stored, exists, adds, groups, sync.OnceValue(func() (owners []jid.JID) {
 		for _, p := range rooms.People(f.r.State(), where) {
 			if rooms.StandsForWalls(where, p) {
 				owners = append(owners, jid.MustParse(p.JID))
@@ -75,8 +78,9 @@ func (f *Feature) comparePair(p pair, in *room) (u update, differs bool) {
 	r, who := f.r.State(), jid.MustParse(p.User)
 	have := state.Get(r, p.Room, p.User)
 	u = update{pair: p, peer: f.routes.PeerID(who)}
-	if in.exists && f.admits(in, who) {
-		member, inviter := rooms.Membership(r, in.JID, who)
+	person := rooms.PersonWith(r, in.JID, who, in.groups)
+	if in.exists && f.admits(in, who, person.Affiliation) {
+		member, inviter := rooms.MembershipWith(r, in.JID, who, person, in.groups)
 		switch bookmarked := (state.Record{Status: state.Member, Created: in.Created.UnixNano()}); {
 		case member && in.Config.Persistent && (in.adds || have == bookmarked): // joining a temporary room would create it again
 			u.Record = bookmarked
@@ -94,8 +98,7 @@ func (f *Feature) comparePair(p pair, in *room) (u update, differs bool) {
 
 // admits reports whether a room's lasting rules let a user join. A password can be entered, and an ethical wall toward
 // a mere occupant ends when that occupant leaves.
-func (f *Feature) admits(in *room, who jid.JID) bool {
-	is := rooms.PersonOf(f.r.State(), in.JID, who).Affiliation
+func (f *Feature) admits(in *room, who jid.JID, is rooms.Affiliation) bool {
 	if is == rooms.Outcast || in.Config.MembersOnly && is < rooms.Member {
 		return false
 	}

@@ -114,6 +114,7 @@ func (f *Feature) begin() (end func()) {
 // step compares one batch. It applies the differences of local users, and queues those of peers' users.
 func (f *Feature) step(ctx context.Context) (more bool, err error) {
 	b := f.backlog.Load()
+	b.expect(nil)
 	batch, bulk := b.next(f.r.State())
 	var local []update
 	for _, u := range f.dueUpdates(ctx, b, batch) {
@@ -124,6 +125,7 @@ func (f *Feature) step(ctx context.Context) (more bool, err error) {
 		b.peer(u.peer).add(bulk, u.pair)
 		f.wakePeers.Send()
 	}
+	b.expect(local)
 	if err := f.apply(ctx, local, false); err != nil {
 		b.pairs.add(true, batch...)
 		return false, err

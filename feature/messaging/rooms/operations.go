@@ -71,7 +71,7 @@ func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.
 	limit = min(limit, maxList)
 	out := &roomsapi.RoomList{Rooms: []roomsapi.RoomLine{}}
 	search := strings.ToLower(strings.TrimSpace(q.Search))
-	state.ScanOrdinary(f.r.State(), q.After, func(r state.Room) bool {
+	add := func(r state.Room) bool {
 		if search != "" && !strings.Contains(strings.ToLower(r.JID.String()+"\n"+r.Config.Name+"\n"+r.Config.Description), search) {
 			return true
 		}
@@ -85,7 +85,13 @@ func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.
 		}
 		out.Rooms = append(out.Rooms, roomsapi.RoomLine{Room: r.JID.String(), Name: r.Config.Name, Persistent: r.Config.Persistent, Occupants: counts[r.JID.String()]})
 		return true
-	})
+	}
+
+	if q.SoleOwner != "" {
+		state.ScanListing(f.r.State(), q.SoleOwner, q.After, add)
+	} else {
+		state.ScanOrdinary(f.r.State(), q.After, add)
+	}
 	return out, nil
 }
 

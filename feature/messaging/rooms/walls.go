@@ -108,7 +108,7 @@ func (r *room) keptOut(c *router.Ctx, who jid.JID) bool {
 	return walls != nil && walls.Covers(who) && r.walled(c, who, r.personal(c, who.Bare()))
 }
 
-func (f *Feature) wallsChanged(router.Walls) {
+func (f *Feature) wallsChanged(router.WallChange) {
 	f.eachOpen(func(c *router.Ctx, r *room) { r.enforceWalls(c) })
 }
 

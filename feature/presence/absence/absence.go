@@ -133,7 +133,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 			f.reread(u)
 		}
 	})
-	reg.OnWalls(func(router.Walls) { f.router.Background(f.wallsChanged) })
+	reg.OnWalls(func(router.WallChange) { f.router.Background(f.wallsChanged) })
 	reg.OnStop(func(context.Context) { f.forgetAll(true) })
 	return nil
 }

@@ -118,7 +118,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(company.Rosters, f.groupChanged)
 	reg.Watch(blocking.PrivacyTable, f.rulesChanged)
 	reg.Watch(blocking.Lists, f.rulesChanged)
-	reg.OnWalls(func(router.Walls) { f.lookAtWatched() })
+	reg.OnWalls(f.wallsChanged)
 	reg.OnRevoke(f.revoked)
 	reg.OnCall(askPublish, f.published)
 	f.watchDuties(reg)

@@ -7,6 +7,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/sip/pidf"
+	"muster/router"
 )
 
 // Composed presence as one watcher may see it, under walls, privacy lists and invisibility.
@@ -72,6 +73,24 @@ func (f *Feature) lookIfWatched(u jid.JID) {
 	if f.router.Soft().Online(u) || f.isWanted(u) {
 		f.look(u)
 	}
+}
+
+// wallsChanged looks at the users on either side of the walls that have changed.
+func (f *Feature) wallsChanged(change router.WallChange) {
+	for domain := range change.Domains { // order: any one decides
+		if f.router.IsLocalDomain(domain) {
+			f.lookAtWatched()
+			return
+		}
+	}
+
+	go f.router.Guard("composed", func() {
+		for u := range change.Members { // order: each by itself
+			if !f.stopped.Load() && user.Exists(f.router.State(), u.String()) {
+				f.lookIfWatched(u)
+			}
+		}
+	})
 }
 
 // lookAtWatched follows a change that may affect any pair of users.

@@ -68,7 +68,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnUnbind(func(c *router.Ctx, _ bool) { f.follow(c, nil) })
 	f.presence.Watch(f.changed, f.watched)
 	f.presence.WatchContacts(f.watcherChanged)
-	reg.OnWalls(func(router.Walls) { f.allChanged() })
+	reg.OnWalls(func(router.WallChange) { f.allChanged() })
 	reg.OnReload(f.allChanged)
 	reg.Watch(user.Table, func(ch fsm.Change) { f.changed(ownerOf(ch)) })
 	reg.Watch(blocking.Lists, func(ch fsm.Change) { f.watcherChanged(ownerOf(ch)) })

@@ -144,6 +144,13 @@ func Get(r fsm.Reader, room, name string) Record {
 	return Record{Status(row.Status), row.Created, row.Remote}
 }
 
+// After returns the record that a change of the table Records leaves; the zero value if it leaves none.
+func After(c fsm.Change) Record {
+	var row membershippb.Row
+	fsm.Decode(Records, c.After, &row)
+	return Record{Status(row.Status), row.Created, row.Remote}
+}
+
 // Bookmarked reports whether a member was given a room's bookmark. One who lacks it now has left the room.
 func Bookmarked(r fsm.Reader, room, name string) bool { return Get(r, room, name).Status == Member }
 

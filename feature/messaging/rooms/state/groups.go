@@ -123,8 +123,8 @@ func EachGroup(r fsm.Reader, fn func(id, room string)) {
 	}
 }
 
-func inGroupOf(r fsm.Reader, room, who jid.JID) bool {
-	return slices.ContainsFunc(GroupsOf(r, room), func(id string) bool { return groups.Grants(r, id, who.Bare().String()) })
+func inGroup(r fsm.Reader, ids []string, who jid.JID) bool {
+	return slices.ContainsFunc(ids, func(id string) bool { return groups.Grants(r, id, who.Bare().String()) })
 }
 
 // Everybody returns People, followed by at most limit users who are members only through a group.

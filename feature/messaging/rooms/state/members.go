@@ -1,6 +1,9 @@
 package state
 
 import (
+	"slices"
+
+	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
@@ -30,15 +33,29 @@ func affiliateBy(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affil
 // Membership reports whether a user is a member, admin or owner by their own JID or through a group, and not only
 // through their domain. inviter is the user whose client granted it; "" if an administrator or a group did.
 func Membership(r fsm.Reader, room, who jid.JID) (member bool, inviter string) {
-	p := PersonOf(r, room, who)
+	return MembershipWith(r, room, who, PersonOf(r, room, who), func() []string { return GroupsOf(r, room) })
+}
+
+// MembershipWith is Membership for a caller that has the user's Person, and caches GroupsOf.
+func MembershipWith(r fsm.Reader, room, who jid.JID, p Person, groupIDs func() []string) (member bool, inviter string) {
 	switch {
 	case p.Affiliation < Member:
 		return false, ""
-	case p.JID == ByGroup || inGroupOf(r, room, who):
+	case p.JID == ByGroup || inGroup(r, groupIDs(), who):
 		return true, ""
 	}
 	inviter, _ = inviters.get(r, fsm.Key(room.Bare().String(), who.Bare().String()))
 	return p.JID == who.Bare().String(), inviter
+}
+
+// ScanListing is ScanOrdinary for only the rooms that list a user's own JID.
+func ScanListing(r fsm.Reader, name, after string, fn func(Room) bool) {
+	for _, key := range roomsOf(r, name) {
+		room, exists := Get(r, jid.MustParse(key))
+		if exists && key > after && !duties.IsConversation(room.JID) && !fn(room) {
+			return
+		}
+	}
 }
 
 // Candidates returns every JID or domain that a room or one of its groups lists. It may contain duplicates.
@@ -57,6 +74,15 @@ func Listing(r fsm.Reader, name string) []string {
 		all = append(all, WithGroup(r, id)...)
 	}
 	return all
+}
+
+// Guarded returns the rooms that ethical walls close to everyone whom they separate from a user: see StandsForWalls.
+func Guarded(r fsm.Reader, name string) []string {
+	who := jid.MustParse(name)
+	return slices.DeleteFunc(roomsOf(r, name), func(room string) bool {
+		where := jid.MustParse(room)
+		return !StandsForWalls(where, PersonOf(r, where, who))
+	})
 }
 
 // ChangesAccess reports whether a change of the table Rooms creates or destroys a room, or changes whether it is

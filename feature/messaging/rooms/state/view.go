@@ -94,13 +94,18 @@ func Persistent(r fsm.Reader) int {
 
 // PersonOf returns what a user is to a room: by their own JID, or else by their domain, or else by a group.
 func PersonOf(r fsm.Reader, room, who jid.JID) Person {
+	return PersonWith(r, room, who, func() []string { return GroupsOf(r, room) })
+}
+
+// PersonWith is PersonOf for a caller that caches GroupsOf.
+func PersonWith(r fsm.Reader, room, who jid.JID, groupIDs func() []string) Person {
 	for _, name := range []string{who.Bare().String(), who.Domain} {
 		var a roomspb.Affiliation
 		if fsm.Load(r, Affiliations, fsm.Key(room.Bare().String(), name), &a) {
 			return person(&a)
 		}
 	}
-	if inGroupOf(r, room, who) {
+	if inGroup(r, groupIDs(), who) {
 		return Person{JID: ByGroup, Affiliation: Member}
 	}
 	return Person{JID: who.Bare().String(), Affiliation: None}
