@@ -87,8 +87,8 @@ func Keys(r Reader, t *Table, prefix []byte) (keys [][]byte) {
 // Mentions is a reverse index from a bare JID to the rows of a table that refer to it. Renaming a user needs the index
 // to find rows such as other users' block list items.
 //
-// The table may have rows that are older than the index, so the first lookup builds the index from all rows. From then
-// on, Tx updates it on every write. A cluster that never renames a user thus stores no index.
+// The table may have rows that are older than the index, so the index is built from all rows: by Tx.BuildMentions, or
+// below log.RenameIndexes by the first lookup. From then on, Tx updates it on every write.
 type Mentions struct {
 	Table *Table // the index, keyed by (bare JID, key of the referring row); it must be listed in Module.Tables
 
@@ -108,20 +108,35 @@ func NewMentions(name string, since log.ClusterVersion, of *Table, jids func(key
 
 // Rows returns the keys of the rows that refer to the given user.
 func (m *Mentions) Rows(tx *Tx, user string) [][]byte {
-	if _, ok := tx.Get(m.Table, indexBuiltKey); !ok {
-		tx.Put(m.Table, indexBuiltKey, nil)
-		tx.Scan(m.of, nil, nil, func(k, v []byte) bool {
-			for _, key := range m.keys(k, v) {
-				tx.Put(m.Table, key, nil)
-			}
-			return true
-		})
-	}
+	m.build(tx)
 	keys := Keys(tx, m.Table, Prefix(user))
 	for i, key := range keys {
 		keys[i] = key[len(user)+1:]
 	}
 	return keys
+}
+
+// BuildMentions builds the reverse indexes that do not exist yet, so that no rename or deletion reads a whole table.
+func (tx *Tx) BuildMentions() {
+	for _, t := range tx.m.tables {
+		if t.index != nil {
+			t.index.build(tx)
+		}
+	}
+}
+
+func (m *Mentions) build(tx *Tx) {
+	if _, built := tx.Get(m.Table, indexBuiltKey); built {
+		return
+	}
+
+	tx.Put(m.Table, indexBuiltKey, nil)
+	tx.Scan(m.of, nil, nil, func(k, v []byte) bool {
+		for _, key := range m.keys(k, v) {
+			tx.Put(m.Table, key, nil)
+		}
+		return true
+	})
 }
 
 // keys returns the index keys of a row.

@@ -11,5 +11,6 @@ var (
 	Departments     = gate(10, "Users can find colleagues by title, department and number, add user groups to their contacts, and ask for acknowledgements. A MUC room can be for announcements.")
 	WaitingRequests = gate(10, "When a peer cluster's user leaves a roster, so does that roster's subscription request for the next holder of the JID.")
 	MoveRecheck     = gate(10, "A user's move to a peer cluster is cancelled if a legal hold or an ethical wall begins to cover the user meanwhile, unless it was forced.")
+	RenameIndexes   = gate(10, "The indexes for renaming and deleting users are built at the upgrade, instead of at the first rename or deletion.")
 	LastingFiles    = gate(10, "Uploaded files outlast their uploader's account unless it is purged, new ones follow archive.max_age, and files.quota counts only the last 365 days.")
 )

@@ -63,6 +63,9 @@ func putVersion(tx *fsm.Tx, row *clusterpb.InfoRow, version uint32) {
 			m.Upgraded(tx, from, log.ClusterVersion(version))
 		}
 	}
+	if log.ClusterVersion(version) >= log.RenameIndexes {
+		tx.BuildMentions()
+	}
 }
 
 func checkInit(tx *fsm.Tx, body *clusterpb.Init) error {

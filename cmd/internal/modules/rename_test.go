@@ -25,24 +25,24 @@ var (
 	carol  = jid.MustParse("carol@example.com")
 )
 
-func renameRig(t *testing.T) *fsmtest.Rig {
+func renameRig(t *testing.T) *fsmtest.Rig { return renameRigAt(t, log.NewestVersion) }
+
+func renameRigAt(t *testing.T, version log.ClusterVersion) *fsmtest.Rig {
 	r := fsmtest.New(t, modules.Control()...)
 	node := cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}
-	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: log.NewestVersion, Node: node}), config.AddDomainEntry(alice.Domain))
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: version, Node: node}), config.AddDomainEntry(alice.Domain))
 	for _, u := range []jid.JID{alice, bob, carol} {
 		r.Must(user.CreateEntry(user.User{Name: u.String(), IM: true, SHA256: verifier(32), SHA1: verifier(20)}))
 	}
 	return r
 }
 
-// rename renames a user completely and returns how many rows that changed.
-func rename(r *fsmtest.Rig, from, to jid.JID) (rows int) {
+// rename renames a user completely.
+func rename(r *fsmtest.Rig, from, to jid.JID) {
 	r.TB.Helper()
 	index := r.Must(user.RenameEntry(from.String(), to.String())).Index
-	rows = len(r.Changes)
 	r.Must(user.RenamedEntry(user.Rename{From: from.String(), Index: index}))
 	r.Verify()
-	return rows
 }
 
 func subscription(r *fsmtest.Rig, from, to jid.JID, t roster.Type) {
@@ -149,19 +149,35 @@ func TestRenameRefusals(t *testing.T) {
 	r.Must(user.CreateEntry(user.User{Name: alice.String()}))
 }
 
-// TestRenameCost: once the first rename has built the indexes, the rows written do not depend on other users.
+// TestRenameCost: not even a cluster's first rename reads or writes more if there are more users.
 func TestRenameCost(t *testing.T) {
-	cost := func(others int) int {
-		r := renameRig(t)
-		befriend(r, alice, bob)
-		for i := range others {
-			u := jid.MustParse(fmt.Sprintf("u%d@example.com", i))
-			r.Must(user.CreateEntry(user.User{Name: u.String()}), roster.SetEntry(u, bob, "", nil), blocking.AddEntry(u, []jid.JID{bob}))
-		}
-		rename(r, carol, jid.MustParse("caroline@example.com"))
-		return rename(r, alice, alicia)
+	type cost struct {
+		written int
+		read    uint64
 	}
-	if few, many := cost(1), cost(50); few != many {
-		t.Errorf("%d rows with 1 other user, %d with 50", few, many)
+	for name, created := range map[string]log.ClusterVersion{"new cluster": log.NewestVersion, "upgraded cluster": log.RenameIndexes - 1} {
+		measure := func(others int) cost {
+			r := renameRigAt(t, created)
+			befriend(r, alice, bob)
+			r.Must(roster.SetEntry(carol, alice, "only noted", nil))
+			for i := range others {
+				u := jid.MustParse(fmt.Sprintf("u%d@example.com", i))
+				r.Must(user.CreateEntry(user.User{Name: u.String()}), roster.SetEntry(u, bob, "", nil), blocking.AddEntry(u, []jid.JID{bob}))
+			}
+			if created < log.NewestVersion {
+				r.Must(cluster.VersionEntry(log.NewestVersion))
+			}
+
+			before := r.Store.Reads()
+			r.Must(user.RenameEntry(alice.String(), alicia.String()))
+			spent := cost{len(r.Changes), r.Store.Reads() - before}
+			if item, _ := roster.Own(r.M, carol, alicia); item.Name != "only noted" {
+				t.Errorf("%s: an item without a subscription did not follow the rename", name)
+			}
+			return spent
+		}
+		if few, many := measure(1), measure(50); few != many {
+			t.Errorf("%s: %+v rows with 1 other user, %+v with 50", name, few, many)
+		}
 	}
 }

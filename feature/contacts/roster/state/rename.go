@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"slices"
 
-	"muster/feature/contacts/roster/state/rosterpb"
 	peering "muster/feature/identity/peers/state"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -14,12 +13,24 @@ import (
 
 // unsubscribed indexes the items without a subscription. Any other item has a counterpart in the contact's own roster.
 var unsubscribed = fsm.NewMentions("roster.mentions", user.SinceRename, Rosters, func(key, value []byte) []string {
-	var row rosterpb.ItemRow
-	if fsm.Decode(Rosters, value, &row); Sub(row.Sub) != None {
+	if subOf(value) != None {
 		return nil
 	}
 	return fsm.SplitKey(key)[1:]
 })
+
+// subField is the number of the field sub in rosterpb.ItemRow.
+const subField = 3
+
+// subOf reads only the subscription of an item, because building the index reads every item of the cluster.
+func subOf(item []byte) (sub Sub) {
+	fsm.EachField(Rosters, item, func(f fsm.Field) {
+		if f.Number == subField {
+			sub = Sub(f.Varint)
+		}
+	})
+	return sub
+}
 
 // renameUser copies a user's roster to the new JID and replaces the old JID in the rosters of local users.
 func renameUser(tx *fsm.Tx, oldName, newName string) error {
