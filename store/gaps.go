@@ -99,5 +99,5 @@ func (g *generation) scan(lower, upper []byte, fn func(key, value []byte) bool) 
 		}
 		return found
 	}
-	return iterate(g.pebble, lower, upper, first, (*pebble.Iterator).Next, fn)
+	return g.iterate(lower, upper, seq, first, (*pebble.Iterator).Next, fn)
 }

@@ -20,6 +20,7 @@ type generation struct {
 	path    string
 	blocks  *blockCache
 	rows    *rows
+	cursors cursors
 	gaps    gaps
 	buffer  buffer
 	failure error          // of writeBehind; under writes
@@ -36,7 +37,7 @@ func (g *generation) get(key []byte) ([]byte, bool, error) {
 	if known {
 		return row.value, row.ok, nil
 	}
-	v, ok, err := get(g.pebble, key)
+	v, ok, err := g.read(key, state)
 	if err == nil {
 		g.rows.remember(key, foundRow{v, ok}, state)
 	}
@@ -60,6 +61,7 @@ func (g *generation) write(ops iter.Seq[fsm.Op]) error {
 	}
 	g.rows.begin()
 	defer g.rows.end()
+	g.cursors.closeIdle()
 	g.gaps.shorten(ops)
 	if err := b.Commit(pebble.NoSync); err != nil {
 		g.rows.clear() // nobody knows what of it is stored
@@ -158,7 +160,7 @@ func (d *DB) Replace(dir string) error {
 // retire closes and removes a replaced generation when its last reader has left.
 func (d *DB) retire(g *generation) {
 	g.users.Wait()
-	if err := g.pebble.Close(); err != nil {
+	if err := g.close(); err != nil {
 		d.opts.Logger.Error("store_retire_failed", "path", g.path, "error", err)
 	}
 	if err := d.opts.FS.RemoveAll(g.path); err != nil {

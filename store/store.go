@@ -4,7 +4,7 @@
 //
 // Invariants: a batch is atomic. Writes are not synced: after a crash the state machine replays the log from the
 // store's applied index, so a log may be truncated only up to what Flush has made durable. Replace is atomic. The row
-// cache behind Get is transparent: it always agrees with the store, and readers see batches in order.
+// cache and the reused iterators are transparent: they always agree with the store, and readers see batches in order.
 package store
 
 import (
@@ -32,6 +32,11 @@ const (
 	filterBits   = 10      // Bloom filter bits for each key: one read in a hundred is wasted
 )
 
+// clusteredFiles are the target sizes of files in level 0 and the two levels below it. With Pebble's defaults, one
+// flushed file spans most of a store of up to 64 MiB, so an import rewrites the whole store after every second flush.
+// Small files leave out the ranges in which nothing was written. Deeper levels have the default sizes.
+var clusteredFiles = [...]int64{512 << 10, 1 << 20, 8 << 20}
+
 // format is the version of Pebble's files that a store is written in. It is named
 // and not FormatNewest, because a newer one migrates a store when it is opened, for
 // good: a node whose release is taken back could not read its data any more, and an
@@ -48,6 +53,7 @@ type Options struct {
 	MaxCacheBytes int64        // to which SetCacheBytes can grow the block cache; 0: CacheBytes
 	MemTable      uint64       // bytes gathered in memory for one table: more is less to compact; it grows to that under load. 0: 4 MiB
 	WriteBuffer   int          // bytes of batches that are merged in memory before Pebble gets them; 0: none
+	Clustered     bool         // bulk writes go to a few key ranges, not to all: see clusteredFiles
 	ReadOnly      bool         // refuse writes; the directory is left as it is
 	Logger        *slog.Logger // nil: errors only go to the default logger
 
@@ -180,6 +186,9 @@ func (d *DB) openAt(path string) (g *generation, err error) {
 		po.Levels[i].BlockSize = blockBytes
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(filterBits) // most reads before a write find nothing
 	}
+	if d.opts.Clustered {
+		copy(po.TargetFileSizes[:], clusteredFiles[:])
+	}
 	po.ApplyCompressionSettings(func() pebble.DBCompressionSettings { return pebble.DBCompressionFastest })
 	// The default scheduler polls ten times a second for a change of the compaction concurrency, which is always 1 here.
 	po.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
@@ -247,7 +256,7 @@ func (d *DB) ScanBack(lower, upper []byte, fn func(key, value []byte) bool) erro
 	if err := g.drain(); err != nil {
 		return fault.Wrap(err, fault.Internal, "store.scan", d.dir)
 	}
-	return scanBack(g.pebble, lower, upper, fn)
+	return g.iterate(lower, upper, g.rows.seq.Load(), (*pebble.Iterator).Last, (*pebble.Iterator).Prev, fn)
 }
 
 // Apply implements fsm.Store.
@@ -343,7 +352,7 @@ func (d *DB) Close() error {
 	if !d.opts.ReadOnly {
 		err = cur.sync()
 	}
-	if cerr := cur.pebble.Close(); err == nil {
+	if cerr := cur.close(); err == nil {
 		err = cerr
 	}
 	if d.marker != nil {
@@ -380,6 +389,10 @@ func iterate(r pebble.Reader, lower, upper []byte, begin, next func(*pebble.Iter
 		return fault.Wrap(err, fault.Internal, "store.scan", "")
 	}
 	defer it.Close()
+	return visit(it, begin, next, fn)
+}
+
+func visit(it *pebble.Iterator, begin, next func(*pebble.Iterator) bool, fn func(key, value []byte) bool) error {
 	for ok := begin(it); ok; ok = next(it) {
 		v, err := it.ValueAndErr()
 		if err != nil {

@@ -183,7 +183,7 @@ func (n *Node) openState() (err error) {
 	if err = backup.Sweep(data); err != nil {
 		return err
 	}
-	if n.state, err = store.Open(replication.StateDir(data, replication.ControlLog), store.Options{FS: fs, Logger: n.logger, CacheBytes: stateCache, MaxCacheBytes: maxCacheBytes, Fatal: n.storeFailed, Late: runtime.Goexit}); err != nil {
+	if n.state, err = store.Open(replication.StateDir(data, replication.ControlLog), store.Options{FS: fs, Logger: n.logger, CacheBytes: stateCache, MaxCacheBytes: maxCacheBytes, Clustered: true, Fatal: n.storeFailed, Late: runtime.Goexit}); err != nil {
 		return err
 	}
 	if n.machine, err = fsm.New(n.state, log.Control, modules.Control()...); err != nil {
