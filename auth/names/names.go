@@ -76,6 +76,10 @@ const maxListed = 3
 // name spells, or the zero JID. Faults: Conflict with ErrAmbiguous, whose text lists accounts and so is not for
 // unauthenticated clients; with Login or Asserted, Unavailable if only an unreachable peer cluster can have the name.
 func (r Resolver) Resolve(ctx context.Context, q Query) (who jid.JID, found bool, err error) {
+	if j, ok := r.exactJID(q); ok {
+		return j, true, nil
+	}
+
 	n := r.parse(q)
 	all := r.match(q, n)
 	var atPeers []jid.JID
@@ -111,6 +115,15 @@ func (r Resolver) Resolve(ctx context.Context, q Query) (who jid.JID, found bool
 	}
 	return n.spelled, false, &fault.Error{Code: fault.Conflict, Op: "names.resolve", Subject: q.Name, Err: ErrAmbiguous,
 		Text: "the name is ambiguous between " + strings.Join(listed, " and ") + ": use a name that only one account has"}
+}
+
+// exactJID recognizes the normalized JID of a local account where no other reading can compete. Imports have millions.
+func (r Resolver) exactJID(q Query) (jid.JID, bool) {
+	if q.Login || q.Kind == Asserted || !user.Exists(r.State, q.Name) {
+		return jid.JID{}, false
+	}
+	j, err := jid.Parse(q.Name)
+	return j, err == nil
 }
 
 // contestable reports whether a peer's account can make a name ambiguous that a known account has.

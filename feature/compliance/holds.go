@@ -59,11 +59,14 @@ func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*co
 
 	var ids, members []string
 	if in.Group != "" {
-		g, err := f.heldGroup(in.Group)
+		g, err := groups.One(in.Group, groups.Named(f.r.State(), in.Group))
 		if err != nil {
 			return nil, err
 		}
 		ids, members = []string{g.ID}, groups.Custodians(f.r.State(), g.ID)
+		if len(members) == 0 {
+			return nil, invalid("group", "the user group "+g.Name+" has no members on this cluster")
+		}
 	}
 
 	former, unknown := f.withoutAccount(in.JIDs)
@@ -123,16 +126,6 @@ func joinReasons(earlier state.Hold, added string, allowUnknown bool) string {
 		reason += unknownAllowed
 	}
 	return reason
-}
-
-func (f *Feature) heldGroup(name string) (groups.Group, error) {
-	r := f.r.State()
-	g, err := groups.One(name, groups.Named(r, name))
-	switch {
-	case err == nil && len(groups.Custodians(r, g.ID)) == 0:
-		return g, invalid("group", "the user group "+g.Name+" has no members on this cluster")
-	}
-	return g, err
 }
 
 func (f *Feature) listHolds(context.Context, *complianceapi.None) (*complianceapi.HoldList, error) {

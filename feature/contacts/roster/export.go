@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"muster/feature/contacts/roster/state"
+	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
 )
@@ -45,31 +46,37 @@ type ExportRow struct {
 }
 
 func (f *Feature) export(_ context.Context, q *ExportQuery) (*Exported, error) {
-	r, out := f.reg.Router().State(), &Exported{Rows: []ExportRow{}}
-	var owners []string
+	return exportPage(f.reg.Router().State(), q), nil
+}
+
+func exportPage(r fsm.Reader, q *ExportQuery) *Exported {
+	out, owners := &Exported{Rows: []ExportRow{}}, 0
 	user.Scan(r, q.Prefix, q.After, func(u user.User) bool {
-		owners = append(owners, u.Name)
-		return len(owners) <= exportRows
-	})
-	for i, name := range owners {
-		if len(out.Rows) >= exportRows || i == exportRows {
-			out.Next = name
-			break
+		if len(out.Rows) >= exportRows || owners == exportRows {
+			out.Next = u.Name
+			return false
 		}
-		owner := jid.MustParse(name)
-		for _, item := range state.OwnItems(r, owner) {
-			// The format has no subscription column, so an import would subscribe the user to a mere watcher.
-			watcher := item.Sub == state.From && !item.Ask && item.Name == "" && len(item.Groups) == 0
-			if watcher || item.Contact.Local == "" {
-				continue
-			}
-			if len(item.Groups) == 0 {
-				item.Groups = []string{""}
-			}
-			for _, group := range item.Groups {
-				out.Rows = append(out.Rows, ExportRow{jid.Unescape(owner.Local), owner.Domain, jid.Unescape(item.Contact.Local), item.Contact.Domain, item.Name, group})
-			}
+
+		owners++
+		out.addRoster(r, jid.MustParse(u.Name))
+		return true
+	})
+	return out
+}
+
+func (out *Exported) addRoster(r fsm.Reader, owner jid.JID) {
+	local := jid.Unescape(owner.Local)
+	for _, item := range state.OwnItems(r, owner) {
+		// The format has no subscription column, so an import would subscribe the user to a mere watcher.
+		watcher := item.Sub == state.From && !item.Ask && item.Name == "" && len(item.Groups) == 0
+		if watcher || item.Contact.Local == "" {
+			continue
+		}
+		if len(item.Groups) == 0 {
+			item.Groups = []string{""}
+		}
+		for _, group := range item.Groups {
+			out.Rows = append(out.Rows, ExportRow{local, owner.Domain, jid.Unescape(item.Contact.Local), item.Contact.Domain, item.Name, group})
 		}
 	}
-	return out, nil
 }

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	usernames "muster/auth/names"
+	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm/config"
 	"muster/internal/admin/roomsapi"
@@ -37,28 +38,36 @@ func (f *Feature) opImport(ctx context.Context, q *roomsapi.RoomImport) (*roomsa
 	if all := f.r.IMDomains(); domain == "" && len(all) == 1 {
 		domain = all[0]
 	}
-	out := &roomsapi.RoomsImported{Outcomes: []roomsapi.RoomOutcome{}}
-	for _, text := range q.Rows {
+
+	batch := &importBatch{r: f.r}
+	out := &roomsapi.RoomsImported{Outcomes: make([]roomsapi.RoomOutcome, len(q.Rows))}
+	for i, text := range q.Rows {
+		if err := batch.reserve(ctx, len(text)); err != nil {
+			return nil, err
+		}
+
 		var row roomsapi.RoomRow
 		err := json.Unmarshal([]byte(text), &row)
+		outcome := &out.Outcomes[i]
+		outcome.Subject = row.Room
 		if err != nil {
 			err = fault.New(fault.BadRequest, "room.import", "", "the row is not a valid JSON object for a room")
 		} else {
-			err = f.importRow(ctx, &row, domain, q.Check)
+			err = f.importRow(ctx, &row, domain, q.Check, batch, outcome)
 		}
-		o := roomsapi.RoomOutcome{Subject: row.Room}
-		if err != nil {
-			if code := fault.CodeOf(err); code == fault.NoQuorum || code == fault.Timeout || code == fault.Unavailable {
-				return nil, err // the same for all: the caller tries again
-			}
-			o.Code, o.Text = fault.CodeOf(err).String(), fault.Public(err)
+		if err := noteOutcome(outcome, err); err != nil {
+			return nil, err
 		}
-		out.Outcomes = append(out.Outcomes, o)
+	}
+
+	if err := batch.write(ctx); err != nil {
+		return nil, err
 	}
 	return out, nil
 }
 
-func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain string, check bool) error {
+// importRow writes a row, or leaves it to the batch, which then fills in the outcome.
+func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain string, check bool, batch *importBatch, outcome *roomsapi.RoomOutcome) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "room.import", row.Room, text) }
 	room, name, err := f.roomNamed(row.Room, domain)
 	if err != nil {
@@ -67,6 +76,11 @@ func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain s
 	if row.Name != "" {
 		name = row.Name
 	}
+	limit := int(f.r.Live().Int(maxPersistent))
+	if err := batch.settle(ctx, room, limit); err != nil {
+		return err
+	}
+
 	have, exists := state.Get(f.r.State(), room)
 	members, groupIDs, err := f.importedGroups(room, row)
 	if err != nil {
@@ -82,12 +96,13 @@ func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain s
 			if err != nil {
 				return err
 			}
-			if is := state.PersonOf(f.r.State(), room, j).Affiliation; !contains(people, j.String()) && (!exists || is < list.is) {
+			lacks := !exists || state.PersonOf(f.r.State(), room, j).Affiliation < list.is
+			if lacks && !contains(people, j.String()) {
 				people = append(people, state.Person{JID: j.String(), Affiliation: list.is})
 			}
 		}
 	}
-	change := state.Change{Room: room, People: people, Limit: int(f.r.Live().Int(maxPersistent))}
+	change := state.Change{Room: room, People: people, Limit: limit}
 	switch {
 	case exists && len(people)+len(groupIDs) == 0:
 		return refuse(fault.Conflict, "the room exists already")
@@ -101,6 +116,11 @@ func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain s
 		change.Config.Name = name
 	}
 	if check {
+		return nil
+	}
+
+	if change.Create && len(groupIDs) == 0 && !message.MayHaveMessages(f.r.Messages(), room.String()) {
+		batch.add(outcome, change)
 		return nil
 	}
 
