@@ -76,10 +76,14 @@ func (p *plan) accountOf(e *ldap.Entry, v visibility) person.Account {
 		value("pwdAccountLockedTime") == permanentLock || strings.EqualFold(value("nsAccountLock"), "true")
 	a.Disabled = answer(disabled, "userAccountControl", "pwdAccountLockedTime", "nsAccountLock")
 
-	expires := fileTime(value("accountExpires"))
-	a.Expired = answer(expires != 0 && expires <= time.Now().Unix(), "accountExpires")
+	a.Expired = answer(hasExpired(expiryOf(e), time.Now().Unix()), "accountExpires")
 	return a
 }
+
+// expiryOf returns when an account expires, in Unix seconds; 0: never.
+func expiryOf(e *ldap.Entry) int64 { return fileTime(e.GetEqualFoldAttributeValue("accountExpires")) }
+
+func hasExpired(expires, now int64) bool { return expires != 0 && expires <= now }
 
 // isBuiltin reports whether an entry is Guest, krbtgt or DefaultAccount, under any name.
 func isBuiltin(e *ldap.Entry) bool {
@@ -105,8 +109,10 @@ func passwordSet(e *ldap.Entry) int64 {
 	if value("pwdLastSet") == "0" {
 		return user.MustChangePassword
 	}
-	if at, err := ber.ParseGeneralizedTime([]byte(value("pwdChangedTime"))); err == nil {
-		return at.Unix()
+	if changed := value("pwdChangedTime"); changed != "" {
+		if at, err := ber.ParseGeneralizedTime([]byte(changed)); err == nil {
+			return at.Unix()
+		}
 	}
 	return fileTime(value("pwdLastSet"))
 }

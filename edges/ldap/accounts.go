@@ -38,13 +38,11 @@ func (d *Directory) Accounts(ctx context.Context, users []jid.JID) (map[jid.JID]
 }
 
 func (p *plan) readAccounts(l *link, batch []jid.JID, states map[jid.JID]person.Account) error {
-	anyOf := ""
 	for _, who := range batch {
-		anyOf += fill(p.filter, who, ldap.EscapeFilter)
 		states[who] = person.Account{}
 	}
 
-	v, err := p.readVisibility(l, p.bases, "(|"+anyOf+")")
+	v, err := p.readVisibility(l, p.bases, p.anyOf(batch))
 	if half := len(batch) / 2; isLimit(err) && half > 0 {
 		if err := p.readAccounts(l, batch[:half], states); err != nil {
 			return err
@@ -73,14 +71,11 @@ func (p *plan) nameless(e *ldap.Entry) bool { return p.name != "" && !has(e, p.n
 // searched for individually, with the search that a login uses. fn gets nil for a missing entry, and no call for an ambiguous name.
 // It may get a nameless entry.
 func (p *plan) readEntries(l *link, batch []jid.JID, further []string, fn func(jid.JID, *ldap.Entry)) error {
-	filters, domains := make([]string, len(batch)), map[string]bool{}
-	for i, who := range batch {
-		filters[i], domains[who.Domain] = fill(p.filter, who, ldap.EscapeFilter), true
-	}
+	oneDomain := !slices.ContainsFunc(batch, func(who jid.JID) bool { return who.Domain != batch[0].Domain })
 	entries := map[jid.JID][]*ldap.Entry{}
-	if p.whose.attribute != "" && len(domains) == 1 {
+	if p.whose.attribute != "" && oneDomain {
 		found, err := p.searchUsers(l, ldap.NewSearchRequest("", ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 2*accountBatch, 0, false,
-			"(|"+strings.Join(filters, "")+")", slices.Concat([]string{p.whose.attribute}, statusAttributes, further), nil))
+			p.anyOf(batch), slices.Concat([]string{p.whose.attribute}, statusAttributes, further), nil))
 		if err != nil && !isLimit(err) {
 			return err
 		}
@@ -89,9 +84,23 @@ func (p *plan) readEntries(l *link, batch []jid.JID, further []string, fn func(j
 			entries[who] = append(entries[who], found.Entries[i])
 		}
 	}
+
+	var rest []jid.JID
 	for _, who := range batch {
 		if len(entries[who]) == 1 {
 			fn(who, entries[who][0])
+		} else {
+			rest = append(rest, who)
+		}
+	}
+
+	allMissing, err := p.allMissing(l, rest)
+	if err != nil {
+		return err
+	}
+	for _, who := range rest {
+		if allMissing {
+			fn(who, nil)
 			continue
 		}
 		search := p.search(who)
@@ -107,6 +116,30 @@ func (p *plan) readEntries(l *link, batch []jid.JID, further []string, fn func(j
 		}
 	}
 	return nil
+}
+
+// allMissing reports whether there are several users and none has an entry, which saves a search for each.
+func (p *plan) allMissing(l *link, users []jid.JID) (bool, error) {
+	if len(users) < 2 {
+		return false, nil
+	}
+
+	search := subtreeSearch(p.anyOf(users), []string{noAttributes})
+	search.SizeLimit = 1
+	found, err := p.searchUsers(l, search)
+	if isLimit(err) {
+		return false, nil
+	}
+	return err == nil && len(found.Entries) == 0, err
+}
+
+// anyOf returns the filter that matches the entries of all these users.
+func (p *plan) anyOf(users []jid.JID) string {
+	filters := make([]string, len(users))
+	for i, who := range users {
+		filters[i] = fill(p.filter, who, ldap.EscapeFilter)
+	}
+	return "(|" + strings.Join(filters, "") + ")"
 }
 
 // ObserveCreated reports the account state from a successful Check again, for a user whose account did not exist then.

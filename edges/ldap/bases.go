@@ -40,23 +40,6 @@ func isUnder(key string, bases []string) bool {
 	return slices.ContainsFunc(bases, func(base string) bool { return key == folded(base) || strings.HasSuffix(key, ","+folded(base)) })
 }
 
-// subtreeSearch returns a request without a base and without limits.
-func subtreeSearch(filter string, attributes []string) *ldap.SearchRequest {
-	return ldap.NewSearchRequest("", ldap.ScopeWholeSubtree, ldap.NeverDerefAliases, 0, 0, false, filter, attributes, nil)
-}
-
-// pagesUnder is pages for several bases. It stops at the first that fails, so a result without an error is complete.
-func pagesUnder(l *link, bases []string, search *ldap.SearchRequest, fn func(*ldap.Entry) bool) error {
-	more := true
-	for i := 0; more && i < len(bases); i++ {
-		search.BaseDN = bases[i]
-		if err := pages(l, search, func(e *ldap.Entry) bool { more = fn(e); return more }); err != nil {
-			return missingBase(bases[i], err)
-		}
-	}
-	return nil
-}
-
 // searchUsers searches all user bases. A base that does not exist is an error only if no other has a match.
 func (p *plan) searchUsers(l *link, search *ldap.SearchRequest) (*ldap.SearchResult, error) {
 	if len(p.bases) == 0 {

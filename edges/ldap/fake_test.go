@@ -9,6 +9,7 @@ import (
 	"crypto/x509/pkix"
 	"encoding/pem"
 	"fmt"
+	"maps"
 	"math/big"
 	"net"
 	"slices"
@@ -207,7 +208,8 @@ func (f *fake) search(c net.Conn, id int64, op *ber.Packet) {
 			return
 		}
 		list := ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSequence, nil, "")
-		for name, value := range p.attributes {
+		for _, name := range slices.Sorted(maps.Keys(p.attributes)) {
+			value := p.attributes[name]
 			if name == "member" && f.valuesPerRange > 0 {
 				name, value = f.rangeOf(op.Children[7], value)
 			}

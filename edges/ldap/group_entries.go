@@ -54,6 +54,38 @@ func stampOf(e *ldap.Entry) string {
 
 // folded normalizes a DN, so that two spellings of it are equal.
 func folded(text string) string {
+	if isPlainDN(text) {
+		return strings.ToLower(text)
+	}
+	return foldedByParsing(text)
+}
+
+// isPlainDN reports whether a DN has nothing to escape, sort or trim. Parsing it would take longer than reading its entry.
+func isPlainDN(text string) bool {
+	last := byte(',')
+	for _, c := range []byte(text) {
+		afterSeparator := last == ',' || last == '='
+		switch c {
+		case '\\', '"', '+', ';', '<', '>', '#':
+			return false
+		case ' ':
+			if afterSeparator {
+				return false
+			}
+		case ',', '=':
+			if afterSeparator || last == ' ' {
+				return false
+			}
+		}
+		if c < ' ' || c > '~' {
+			return false
+		}
+		last = c
+	}
+	return last != ' '
+}
+
+func foldedByParsing(text string) string {
 	dn, err := ldap.ParseDN(text)
 	if err != nil {
 		return strings.ToLower(text)

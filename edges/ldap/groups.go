@@ -190,9 +190,8 @@ func (r *groupReading) result(domains []string) []person.Group {
 	jidsOf := func(name string) []jid.JID {
 		all, known := jids[name]
 		if !known {
-			e := ldap.NewEntry("", map[string][]string{r.plan.whose.attribute: {name}})
 			for _, domain := range domains {
-				if who, ok := r.plan.whose.address(e, domain); ok && name != "" {
+				if who, ok := r.plan.whose.addressIn(name, domain); ok && name != "" {
 					all = append(all, who)
 				}
 			}

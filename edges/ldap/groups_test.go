@@ -229,3 +229,15 @@ func TestGlobalCatalogLacksMembers(t *testing.T) {
 		}
 	})
 }
+
+// FuzzFolded: the shortcut for plain DNs changes no key, some of which are stored.
+func FuzzFolded(f *testing.F) {
+	for _, dn := range []string{"CN=Ann Lee,OU=A-1,DC=corp", "cn=a, dc=b", "cn =a", "cn=a ", "cn=a=b", "=a=b", "cn=,dc=b", "cn=a,", "a,b", "", " ", "cn=#04", "sn=b+cn=a", `cn=a\2cb`, "cn=Jörg"} {
+		f.Add(dn)
+	}
+	f.Fuzz(func(t *testing.T, dn string) {
+		if got, want := folded(dn), foldedByParsing(dn); got != want {
+			t.Errorf("%q is folded to %q, want %q", dn, got, want)
+		}
+	})
+}

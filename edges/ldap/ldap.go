@@ -66,6 +66,9 @@ type Directory struct {
 	reading reading
 	groups  groupCache
 
+	listing  chan struct{} // held while accounts is used
+	accounts accountList
+
 	mu      sync.Mutex
 	current *plan
 	alarmed bool
@@ -81,6 +84,7 @@ func New(o Options) *Directory {
 	}
 	d := &Directory{o: o, places: make(chan struct{}, maxChecks), memory: newMemory(), reading: reading{places: make(chan struct{}, maxReads)}}
 	d.groups.turn = make(chan struct{}, 1)
+	d.listing = make(chan struct{}, 1)
 	d.system = o.Outside.System(d.spec())
 	return d
 }

@@ -22,7 +22,6 @@ const (
 	maxReads  = 8                // at once, from one node
 	readTime  = 4 * time.Second  // somebody waits for it: the first server may be dead, and the second one answers
 	readPause = 10 * time.Second // in which nobody is made to wait again for a directory that was too slow
-	pageSize  = 500              // entries in one answer (RFC 2696); Active Directory allows 1000
 )
 
 // Find returns people of an IM domain in whom each of the terms is found. A term's key says where: "email", or
@@ -46,44 +45,6 @@ func (d *Directory) Find(ctx context.Context, domain string, terms map[string]st
 		return found, nil // what came is good
 	}
 	return found, err
-}
-
-// pages calls fn for each entry that is found until it returns false. The entries of a last page that was cut short are told, too.
-func pages(l *link, search *ldap.SearchRequest, fn func(*ldap.Entry) bool) error {
-	paging := ldap.NewControlPaging(pageSize)
-	search.Controls = []ldap.Control{paging}
-	for {
-		found, err := l.Search(search)
-		if found != nil {
-			for _, e := range found.Entries {
-				if !fn(e) {
-					if err == nil {
-						forget(l, search, paging, found)
-					}
-					return nil
-				}
-			}
-		}
-		if err != nil {
-			return err
-		}
-		next, _ := ldap.FindControl(found.Controls, ldap.ControlTypePaging).(*ldap.ControlPaging)
-		if next == nil || len(next.Cookie) == 0 {
-			return nil
-		}
-		paging.SetCookie(next.Cookie)
-	}
-}
-
-// forget tells the server that nobody wants the other pages (RFC 2696 section 3): it has only so much room for them.
-func forget(l *link, search *ldap.SearchRequest, paging *ldap.ControlPaging, last *ldap.SearchResult) {
-	next, _ := ldap.FindControl(last.Controls, ldap.ControlTypePaging).(*ldap.ControlPaging)
-	if next == nil || len(next.Cookie) == 0 {
-		return
-	}
-	paging.PagingSize = 0
-	paging.SetCookie(next.Cookie)
-	_, _ = l.Search(search) // if that fails the next use of the connection does, too
 }
 
 // Card returns what the directory tells of somebody, with the picture. Faults: NotFound, or that it cannot say now.
@@ -262,18 +223,25 @@ func identityOf(filter string) identity {
 // address returns the address that an entry's person has in a domain; false for none.
 func (i identity) address(e *ldap.Entry, domain string) (jid.JID, bool) {
 	for _, name := range e.GetEqualFoldAttributeValues(i.attribute) {
-		name, ok := cutFold(name, strings.ReplaceAll(i.before, "{domain}", domain), strings.ReplaceAll(i.after, "{domain}", domain))
-		if i.whole && ok {
-			name, ok = cutFold(name, "", "@"+domain)
-		}
-		if !ok {
-			continue
-		}
-		if who, err := jid.New(jid.Escape(name), domain, ""); err == nil && who.Local != "" {
+		if who, ok := i.addressIn(name, domain); ok {
 			return who, true
 		}
 	}
 	return jid.JID{}, false
+}
+
+// addressIn is address for one value of the attribute.
+func (i identity) addressIn(value, domain string) (jid.JID, bool) {
+	name, ok := cutFold(value, strings.ReplaceAll(i.before, "{domain}", domain), strings.ReplaceAll(i.after, "{domain}", domain))
+	if i.whole && ok {
+		name, ok = cutFold(name, "", "@"+domain)
+	}
+	if !ok {
+		return jid.JID{}, false
+	}
+
+	who, err := jid.New(jid.Escape(name), domain, "")
+	return who, err == nil && who.Local != ""
 }
 
 // cutFold takes what stands around a name away; capital letters do not matter.

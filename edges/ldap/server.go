@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	ber "github.com/go-asn1-ber/asn1-ber"
 	"github.com/go-ldap/ldap/v3"
 
 	"muster/internal/network/sockets"
@@ -45,6 +46,7 @@ type server struct {
 // link is a connection. What it is logged in as changes with each password that is checked.
 type link struct {
 	*ldap.Conn
+	tap    *entryTap
 	server *server
 	search bool // logged in as the account that searches
 	opened time.Time
@@ -84,38 +86,50 @@ func (s *server) open(ctx context.Context, timeout time.Duration, tell reporter)
 		return nil, err
 	}
 	defer context.AfterFunc(ctx, func() { raw.SetDeadline(time.Now()) })()
-	var conn *ldap.Conn
+	tap := &entryTap{below: newBurstConn(raw)}
 	err = tell.step("TLS", func() (string, error) {
-		var state tls.ConnectionState
-		if s.tls {
-			secure, err := s.policy.Connect(ctx, raw, s.trust)
-			if err != nil {
-				return "", err
-			}
-			state = secure.ConnectionState()
-			conn = ldap.NewConn(secure, true)
-			conn.Start()
-		} else {
-			conn = ldap.NewConn(raw, false)
-			conn.Start()
-			err := s.policy.StartTLS(raw, s.trust, func(config *tls.Config) (tls.ConnectionState, error) {
-				err := conn.StartTLS(config)
-				state, _ = conn.TLSConnectionState()
-				return state, err
-			})
-			if err != nil {
-				conn.Close()
+		if !s.tls {
+			if err := requestTLS(raw); err != nil {
 				return "", err
 			}
 		}
+		secure, err := s.policy.Connect(ctx, tap.below, s.trust)
+		if err != nil {
+			return "", err
+		}
+
+		tap.Conn = secure
+		state := secure.ConnectionState()
 		return fmt.Sprintf("%s, certificate valid until %s", tls.VersionName(state.Version), state.PeerCertificates[0].NotAfter.Format(time.DateOnly)), nil
 	})
 	if err != nil {
 		raw.Close()
 		return nil, err
 	}
+
+	conn := ldap.NewConn(tap, true)
+	conn.Start()
 	conn.SetTimeout(timeout)
-	return &link{Conn: conn, server: s, opened: time.Now()}, raw.SetDeadline(time.Time{})
+	return &link{Conn: conn, tap: tap, server: s, opened: time.Now()}, raw.SetDeadline(time.Time{})
+}
+
+// requestTLS performs the StartTLS operation (RFC 4511 section 4.14). The library's would put TLS above the entryTap.
+func requestTLS(raw net.Conn) error {
+	const startTLS = "1.3.6.1.4.1.1466.20037"
+	operation := ber.Encode(ber.ClassApplication, ber.TypeConstructed, ldap.ApplicationExtendedRequest, nil, "")
+	operation.AppendChild(ber.NewString(ber.ClassContext, ber.TypePrimitive, 0, startTLS, ""))
+	request := ber.NewSequence("")
+	request.AppendChild(ber.NewInteger(ber.ClassUniversal, ber.TypePrimitive, ber.TagInteger, 1, ""))
+	request.AppendChild(operation)
+	if _, err := raw.Write(request.Bytes()); err != nil {
+		return err
+	}
+
+	response, err := ber.ReadPacket(raw)
+	if err != nil {
+		return fmt.Errorf("no response to StartTLS: %w", err)
+	}
+	return ldap.GetLDAPError(response)
 }
 
 // idleLink returns a connection that waits, of the wanted sort; nil if there is none.

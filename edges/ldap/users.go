@@ -80,17 +80,22 @@ func (p *plan) userFilters(domains []string) map[string][]string {
 
 func (p *plan) userEntry(e *ldap.Entry, v visibility, domains []string) person.Entry {
 	text := p.card(e, jid.JID{}).Text
-	out := person.Entry{Account: p.accountOf(e, v), DN: e.DN, Name: text[person.Name], Email: text[person.Email], Text: text}
+	out := person.Entry{Account: p.accountOf(e, v), DN: e.DN, JIDs: p.jidsOf(e, domains),
+		Name: text[person.Name], Email: text[person.Email], Text: text}
 	if !has(e, p.whose.attribute) {
 		out.UnreadName = p.whose.attribute
 	}
+	return out
+}
+
+// jidsOf returns the JIDs that an entry's user has in the domains.
+func (p *plan) jidsOf(e *ldap.Entry, domains []string) (all []jid.JID) {
 	for _, value := range e.GetEqualFoldAttributeValues(p.whose.attribute) {
-		single := ldap.NewEntry("", map[string][]string{p.whose.attribute: {value}})
 		for _, domain := range domains {
-			if who, ok := p.whose.address(single, domain); ok {
-				out.JIDs = append(out.JIDs, who)
+			if who, ok := p.whose.addressIn(value, domain); ok {
+				all = append(all, who)
 			}
 		}
 	}
-	return out
+	return all
 }

@@ -26,11 +26,18 @@ type schema struct {
 	read    time.Time
 }
 
+func (s schema) equal(other schema) bool {
+	return s.lds == other.lds && slices.Equal(s.defined, other.defined)
+}
+
 // visibility says what the absence of an attribute means in a search result.
 type visibility struct {
 	schema
-	absent map[[2]string]bool // DN, attribute: the server confirms that the entry lacks it
+	absent map[string]absences // by DN
 }
+
+// absences has a bit for each of optionalState, which is set if the server confirms that an entry lacks it.
+type absences uint8
 
 func (p *plan) readSchema(l *link) (schema, error) {
 	s := l.server
@@ -71,15 +78,15 @@ func (p *plan) readVisibility(l *link, bases []string, filter string) (visibilit
 		return visibility{}, err
 	}
 
-	v := visibility{s, map[[2]string]bool{}}
-	for _, name := range optionalState {
+	v := visibility{s, map[string]absences{}}
+	for i, name := range optionalState {
 		if !slices.Contains(s.defined, name) {
 			continue
 		}
 		for _, base := range bases {
 			search := subtreeSearch("(&"+filter+"(!("+name+"=*)))", []string{noAttributes})
-			err := pagesUnder(l, []string{base}, search, func(e *ldap.Entry) bool {
-				v.absent[[2]string{e.DN, name}] = true
+			err := encodedPagesUnder(l, []string{base}, search, func(e encodedEntry) bool {
+				v.absent[string(e.dn())] |= 1 << i
 				return true
 			})
 			if err != nil && !isWrongBase(err) { // the search for the entries reports a wrong base
@@ -97,8 +104,8 @@ func (p *plan) unreadState(e *ldap.Entry, v visibility) (names []string) {
 			names = append(names, name)
 		}
 	}
-	for _, name := range optionalState {
-		if !has(e, name) && slices.Contains(v.defined, name) && !v.absent[[2]string{e.DN, name}] {
+	for i, name := range optionalState {
+		if !has(e, name) && slices.Contains(v.defined, name) && v.absent[e.DN]&(1<<i) == 0 {
 			names = append(names, name)
 		}
 	}

@@ -1,9 +1,6 @@
 package user
 
-import (
-	"muster/fsm"
-	"muster/fsm/user/userpb"
-)
+import "muster/fsm"
 
 // Summary is the part of an account that a login reads for each contact.
 type Summary struct {
@@ -17,9 +14,20 @@ const (
 	imField          = 1
 	presenceField    = 2
 	displayNameField = 4
+	sha256Field      = 6
+	sha1Field        = 7
 	revisionField    = 9
 	directoryField   = 13
 	lockedField      = 21
+	dutyField        = 24
+)
+
+// Field numbers of userpb.Directory.
+const (
+	statusField      = 1
+	entryIDField     = 2
+	passwordSetField = 3
+	attachedField    = 4
 )
 
 // Summarize is a cheaper Get, which skips the password verifiers and all other fields.
@@ -47,12 +55,58 @@ func StatusOf(r fsm.Reader, bare string) (_ Status, ok bool) {
 		case imField:
 			u.IM = f.Varint != 0
 		case directoryField:
-			var d userpb.Directory
-			fsm.Decode(Table, row[f.Start:f.End], &d)
-			u.Directory = decodeDirectory(&d)
+			u.Directory = directoryIn(row[f.Start:f.End])
 		case lockedField:
 			u.Locked = f.Varint != 0
 		}
 	})
 	return u.Status(), ok
+}
+
+// ScanAccess is a cheaper Scan of all users. It sets Name, Revision, Directory, and what Status and HasPassword read.
+func ScanAccess(r fsm.Reader, fn func(User)) {
+	r.Scan(Table, nil, nil, func(key, row []byte) bool {
+		u, hasVerifier := User{Name: string(key)}, false
+		fsm.EachField(Table, row, func(f fsm.Field) {
+			switch f.Number {
+			case imField:
+				u.IM = f.Varint != 0
+			case sha256Field, sha1Field:
+				hasVerifier = true
+			case revisionField:
+				u.Revision = f.Varint
+			case directoryField:
+				u.Directory = directoryIn(row[f.Start:f.End])
+			case lockedField:
+				u.Locked = f.Varint != 0
+			case dutyField:
+				u.Duty = f.Varint != 0
+			}
+		})
+
+		if hasVerifier {
+			u = decode(u.Name, row)
+		}
+		if !u.Duty {
+			fn(u)
+		}
+		return true
+	})
+}
+
+// directoryIn decodes a userpb.Directory.
+func directoryIn(b []byte) (d Directory) {
+	fsm.EachField(Table, b, func(f fsm.Field) {
+		switch f.Number {
+		case statusField:
+			d.Status = DirectoryStatus(f.Varint)
+		case entryIDField:
+			d.ID = string(b[f.Start:f.End])
+		case passwordSetField:
+			d.PasswordSet = int64(f.Varint)
+		case attachedField:
+			d.Attached = f.Varint != 0
+		}
+	})
+	return d
 }

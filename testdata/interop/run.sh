@@ -118,6 +118,7 @@ if [ "${DIRECTORY:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/directory.py" "$CLUSTER" || status=1
 	"$VENV/bin/python" "$HERE/colleagues.py" "$CLUSTER" || status=1
 	"$VENV/bin/python" "$HERE/hardened_directory.py" || status=1
+	"$VENV/bin/python" "$HERE/large_directory.py" || status=1
 fi
 if [ "${SAMBA:-yes}" != no ]; then
 	"$VENV/bin/python" "$HERE/active_directory.py" || status=1

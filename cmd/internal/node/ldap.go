@@ -49,6 +49,7 @@ var (
 	_ sasl.Elsewhere          = people{}
 	_ directory.Client        = people{}
 	_ directory.AccountReader = people{}
+	_ directory.AccountLister = people{}
 	_ directory.UserReader    = people{}
 	_ directory.Connections   = people{}
 	_ directory.Explorer      = people{}

@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"muster/feature/identity/directory/state"
-	scheme "muster/feature/identity/scheme/state"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -132,7 +131,7 @@ func (f *Feature) syncAndPoll(ctx context.Context, confirmed bool) error {
 	run := new(syncRun)
 	err := panics.Call(f.router.Logger(), "callback_panicked", func() (err error) {
 		run, err = f.syncUsers(ctx)
-		report, pollErr := f.poll(ctx, allUsers, confirmed && err == nil, nil) // access is revoked even if users cannot be listed
+		report, pollErr := f.poll(ctx, nil, confirmed && err == nil, nil) // access is revoked even if users cannot be listed
 		f.polled(report, pollErr)
 		return cmp.Or(err, pollErr)
 	}, "callback", "job "+alarmAccounts)
@@ -155,30 +154,20 @@ func (f *Feature) syncFirst() bool {
 func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, postpone func() bool) (*AccountReport, error) {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeoutFor(user.Count(f.router.State())))
 	defer cancel()
-	domains := f.polledDomains()
 	addressing := user.Scheme.Get(f.router.State(), 0)
-	var names []jid.JID
-	users := map[jid.JID]user.User{}
-	user.Scan(f.router.State(), "", "", func(u user.User) bool {
-		if who, err := jid.Parse(u.Name); err == nil && u.FollowsDirectory() && scope(who, u) && slices.Contains(domains, who.Domain) && !scheme.IsPlanned(f.router.State(), u.Name) {
-			names, users[who] = append(names, who), u
-		}
-		return true
-	})
-	slices.SortStableFunc(names, func(a, b jid.JID) int { return strings.Compare(a.Domain, b.Domain) })
-	states, err := f.accounts.Accounts(ctx, names)
+	s, err := f.readStates(ctx, scope)
 	if err != nil {
 		return nil, err
 	}
 	if user.Scheme.Get(f.router.State(), 0) != addressing {
 		return nil, fault.New(fault.Unavailable, "directory.poll", "", "the IM address scheme changed during the poll; try again")
 	}
-	c, pending := accountChanges(users, states, f.router.Live().Bool(setMatchByName)), 0
+	c, pending := accountChanges(s.users, s.states, f.router.Live().Bool(setMatchByName)), 0
 	_, held := state.Losses(f.router.State(), time.Now()) // they may be outside the scope
 	if held+len(c.missing)+len(c.replaced) > 0 && postpone != nil && postpone() {
 		return nil, f.record(ctx, c.others)
 	}
-	if !confirmed && f.holdsLosses(len(c.missing), c.active) {
+	if !confirmed && f.holdsLosses(len(c.missing), c.active+s.unchangedActive) {
 		pending, c.missing = len(c.missing), nil
 	}
 	if err := f.countLosses(ctx, len(c.missing), pending, confirmed); err != nil {
@@ -188,9 +177,13 @@ func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, pos
 		return nil, err
 	}
 
-	f.announceIDs(ctx, users, states) // after replaced entries are recorded
-	problem := describeUnknown(names, users, states, f.router.Live().Bool(setMatchByName))
-	return &AccountReport{Problem: problem, Checked: len(states), Pending: pending, Suspended: markUnreadable(f.suspended(), states)}, nil
+	f.announceIDs(ctx, s.users, s.states) // after replaced entries are recorded
+	return &AccountReport{
+		Problem:   describeUnknown(s.names, s.users, s.states, f.router.Live().Bool(setMatchByName)),
+		Checked:   len(s.states) + s.unchanged,
+		Pending:   pending,
+		Suspended: markUnreadable(f.suspendedAfter(s, c.users), s.states),
+	}, nil
 }
 
 // pollTimeoutFor grows with the cluster, because a poll that cannot finish revokes nobody's access.
@@ -212,17 +205,23 @@ func (f *Feature) record(ctx context.Context, entries []*log.Entry) error {
 // stateChanges are the entries that record the result of a poll.
 type stateChanges struct {
 	missing, replaced, others []*log.Entry
-	active                    int // users with access and a known LDAP entry
+	users                     []jid.JID // of these entries
+	active                    int       // users with access and a known LDAP entry
 }
 
 func accountChanges(users map[jid.JID]user.User, states map[jid.JID]person.Account, byName bool) (c stateChanges) {
 	for who, seen := range states { // order: independent entries
 		u := users[who]
-		if u.Active() && u.Directory.ID != "" {
+		if countsAsActive(u) {
 			c.active++
 		}
-		switch next := nextState(u.Directory, seen, byName); {
-		case next == u.Directory:
+		next := nextState(u.Directory, seen, byName)
+		if next == u.Directory {
+			continue
+		}
+
+		c.users = append(c.users, who)
+		switch {
 		case next.Status == user.DirectoryMissing && u.Active():
 			c.missing = append(c.missing, user.DirectoryEntry(u, next))
 		case next.Status == user.DirectoryReplaced:
@@ -236,11 +235,10 @@ func accountChanges(users map[jid.JID]user.User, states map[jid.JID]person.Accou
 
 func (f *Feature) suspended() []Suspended {
 	all := []Suspended{}
-	user.Scan(f.router.State(), "", "", func(u user.User) bool {
+	user.ScanAccess(f.router.State(), func(u user.User) {
 		if status := u.Directory.Suspension(); status != "" {
 			all = append(all, Suspended{User: u.Name, Status: status})
 		}
-		return true
 	})
 	return all
 }
@@ -332,7 +330,7 @@ func (f *Feature) pollNow(ctx context.Context, in *PollRequest) (*AccountReport,
 		f.connections.Reconnect()
 	}
 
-	report, err := f.poll(ctx, allUsers, in.Confirm, nil)
+	report, err := f.poll(ctx, nil, in.Confirm, nil)
 	if err != nil {
 		return nil, err
 	}

@@ -19,16 +19,14 @@ const (
 	callSessions      = "directory.sessions"
 )
 
-// pollScope selects the users of a poll.
+// pollScope selects the users of a poll. nil selects all.
 type pollScope func(who jid.JID, u user.User) bool
-
-func allUsers(jid.JID, user.User) bool { return true }
 
 // scheduledScope selects the users of a scheduled poll. It includes suspended users, so that they are reactivated,
 // and those whose logins do not involve LDAP because of a local password.
 func (f *Feature) scheduledScope(ctx context.Context) pollScope {
 	if f.router.Live().Duration(setAccountsInterval) > 0 {
-		return allUsers
+		return nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
 	defer cancel()

@@ -60,6 +60,7 @@ type Feature struct {
 	explorer   Explorer
 	reading    reading
 	accounts   AccountReader
+	lister     AccountLister
 	polling    polling
 	users      UserReader
 	syncing    syncing
@@ -104,6 +105,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.client, f.accounts = router.Part[Client](reg.Env()), router.Part[AccountReader](reg.Env())
 	f.users, f.router = router.Part[UserReader](reg.Env()), reg.Router()
+	f.lister = router.Part[AccountLister](reg.Env())
 	f.explorer = router.Part[Explorer](reg.Env())
 	f.connections = router.Part[Connections](reg.Env())
 	f.mesh.Handle(methodAccounts, f.serveAccounts)

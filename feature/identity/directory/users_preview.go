@@ -96,7 +96,7 @@ func (pl *userPlan) statusChanges(byName bool, add func(action, name, detail str
 			seen = e.Account
 		}
 		was, next := u.Directory.Status, nextState(u.Directory, seen, byName).Status
-		if u.Active() && u.Directory.ID != "" {
+		if countsAsActive(u) {
 			if active++; next == user.DirectoryMissing {
 				missing++
 			}
