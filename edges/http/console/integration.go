@@ -29,6 +29,7 @@ type integrationPage struct {
 	Servers    *operationView // of its system
 	Sync       *operationView // of its last synchronization
 	Incomplete string         // why its settings have no effect
+	MoreGroups bool           // the status omits some LDAP groups
 	NoStatus   string         // why the status is unavailable
 	Sections   []formSection
 	Overrides  []nodeValue
@@ -214,6 +215,19 @@ func showIntegration(q *request) error {
 	return q.showIntegration(page)
 }
 
+// shownGroups is the number of LDAP groups in the status. The page of user groups can search them all.
+const shownGroups = 20
+
+// keepFirstRows shortens the tables of a result, and reports whether it has omitted any rows.
+func keepFirstRows(v *operationView, most int) (omitted bool) {
+	for i := range v.Out {
+		if b := &v.Out[i]; len(b.Columns) > 0 && len(b.Rows) > most {
+			b.Rows, omitted = b.Rows[:most], true
+		}
+	}
+	return omitted
+}
+
 // showIntegration adds the status to a form and shows the page.
 func (q *request) showIntegration(page *integrationPage) error {
 	page.Configured = q.configured(page.in)
@@ -231,6 +245,9 @@ func (q *request) showIntegration(page *integrationPage) error {
 	}
 	if page.Configured && page.in.system != "" && q.mayRun(systemStatus) {
 		page.Servers, _ = q.runWith(q.Context(), systemStatus, map[string][]string{"system": {page.in.system}}) // the page is useful without it
+	}
+	if page.Name == "ldap" && page.Status != nil {
+		page.MoreGroups = keepFirstRows(page.Status, shownGroups)
 	}
 	if page.Name == "ldap" && page.Configured && q.mayRun("directory.users") {
 		page.Sync, _ = q.runWith(q.Context(), "directory.users", nil) // likewise

@@ -56,9 +56,10 @@ func (s *syncRun) writeDetails(ctx context.Context, pl *userPlan) error {
 		return nil
 	}
 
+	all := details.All(r)
 	var changes []details.Change
 	for name := range pl.accounts { // order: independent rows
-		stored, listed := details.Get(r, name), detailsOf(pl.entryOf[name])
+		stored, listed := all[name], detailsOf(pl.entryOf[name])
 		if listed != stored && (stored.FromLDAP || !listed.IsEmpty()) {
 			changes = append(changes, details.Change{User: name, Details: listed})
 		}

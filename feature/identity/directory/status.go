@@ -29,14 +29,14 @@ type Groups struct {
 // InLists is a group that contact lists have.
 type InLists struct {
 	Group  string `json:"group"`
-	People int    `json:"people"` // with an account
+	People int    `json:"people"` // as in usergroup.list: only an ethical wall's group has members without an account
 }
 
 func (f *Feature) groups(ctx context.Context, _ *operation.None) (*Groups, error) {
 	out := &Groups{Groups: []InLists{}}
 	for _, g := range state.All(f.router.State()) {
 		if g.Source() == state.LDAP && g.Members > 0 && !g.Gone {
-			out.Groups = append(out.Groups, InLists{g.Name, len(state.Users(f.router.State(), g.ID))})
+			out.Groups = append(out.Groups, InLists{g.Name, g.Members})
 		}
 	}
 	p := f.reader(ctx, nil)

@@ -33,8 +33,13 @@ type userPlan struct {
 
 // planUsers compares LDAP with the accounts in the given domains.
 func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan {
-	pl := &userPlan{targets: map[string]string{}, accounts: map[string]user.User{}, byID: map[string]*person.Entry{}, byJID: map[string]*person.Entry{}}
-	pl.entryOf = map[string]*person.Entry{}
+	pl := &userPlan{
+		targets:  map[string]string{},
+		accounts: make(map[string]user.User, user.Count(r)),
+		byID:     make(map[string]*person.Entry, 2*len(entries)),
+		byJID:    make(map[string]*person.Entry, len(entries)),
+		entryOf:  make(map[string]*person.Entry, len(entries)),
+	}
 	byName, domain := setMatchByName.Get(r, 0), strings.ToLower(setUsersDomain.Get(r, 0))
 	for i := range entries {
 		e := &entries[i]
@@ -57,7 +62,9 @@ func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan
 		}
 		return true
 	})
-	hasAccount := map[*person.Entry]bool{}
+	inCUCM := map[string]bool{}
+	cucm.Each(r, func(name string, p cucm.Person) { inCUCM[name] = p.Gone == "" })
+	hasAccount := make(map[*person.Entry]bool, len(entries))
 	for _, name := range names {
 		u := pl.accounts[name]
 		e := pl.byID[u.Directory.ID]
@@ -68,7 +75,7 @@ func planUsers(r fsm.Reader, entries []person.Entry, domains []string) *userPlan
 			continue
 		}
 		hasAccount[e], pl.entryOf[name] = true, e
-		if p, ok := cucm.Get(r, name); !u.Locked && (!ok || p.Gone != "") {
+		if !u.Locked && !inCUCM[name] {
 			pl.follow(u, e, domain)
 		}
 	}

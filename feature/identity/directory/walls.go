@@ -147,8 +147,22 @@ func (f *Feature) checkPrimaryLeavers(ctx context.Context, reported []person.Gro
 	return nil
 }
 
-func (f *Feature) primaryLeavers(g *person.Group) (leavers []jid.JID) {
+func (f *Feature) primaryLeavers(g *person.Group) []jid.JID {
 	if f.accounts == nil || g.Unread {
+		return nil
+	}
+
+	var primary []jid.JID
+	state.EachMember(f.router.State(), g.ID, "", func(m state.Member) bool {
+		if !m.Primary {
+			return true
+		}
+		if who, err := jid.Parse(m.JID); err == nil {
+			primary = append(primary, who)
+		}
+		return true
+	})
+	if len(primary) == 0 {
 		return nil
 	}
 
@@ -156,15 +170,5 @@ func (f *Feature) primaryLeavers(g *person.Group) (leavers []jid.JID) {
 	for _, m := range g.Members {
 		listed[m.JID] = true
 	}
-
-	state.EachMember(f.router.State(), g.ID, "", func(m state.Member) bool {
-		if !m.Primary {
-			return true
-		}
-		if who, err := jid.Parse(m.JID); err == nil && !listed[who] && f.accounts.Polls(who.Domain) {
-			leavers = append(leavers, who)
-		}
-		return true
-	})
-	return leavers
+	return slices.DeleteFunc(primary, func(who jid.JID) bool { return listed[who] || !f.accounts.Polls(who.Domain) })
 }

@@ -38,6 +38,7 @@ func (f *Feature) Compare(r fsm.Reader, source state.Source, reported []person.G
 	stored := state.All(r)
 	c := comparison{Plan: &Plan{}, r: r, uses: f.usesOf(r, stored), confirmed: confirmed,
 		accounts: map[string]bool{}, byName: map[string]bool{}}
+	c.loadAccounts(reported)
 	unreported := map[string]state.Group{}
 	for _, g := range stored {
 		if g.Source() == source {
@@ -65,6 +66,21 @@ type comparison struct {
 	confirmed bool
 	accounts  map[string]bool // caches hasAccount
 	byName    map[string]bool // IDs of the groups that are matched only by name, and so grant nothing new
+}
+
+// loadAccounts fills the cache of hasAccount with one scan, if that is cheaper than a read for each member.
+func (c *comparison) loadAccounts(reported []person.Group) {
+	const rowsPerRead = 10
+	members := 0
+	for _, g := range reported {
+		members += len(g.Members)
+	}
+	if members*rowsPerRead < user.Count(c.r) {
+		return
+	}
+
+	c.accounts = make(map[string]bool, user.Count(c.r))
+	user.ScanAccess(c.r, func(u user.User) { c.accounts[u.Name] = true })
 }
 
 // hasAccount reports whether a JID is that of a local user or of a peer cluster's user.

@@ -80,6 +80,15 @@ func Get(r fsm.Reader, name string) Details {
 	return detailsOf(&row)
 }
 
+// All returns the details of all users who have any, by JID.
+func All(r fsm.Reader) map[string]Details {
+	all := map[string]Details{}
+	for name, row := range fsm.Rows[detailspb.Row](r, Table, nil) {
+		all[string(name)] = detailsOf(row)
+	}
+	return all
+}
+
 func detailsOf(row *detailspb.Row) Details {
 	return Details{row.GetTitle(), row.GetDepartment(), row.GetPhone(), row.GetMobile(), row.GetFromLdap()}
 }
