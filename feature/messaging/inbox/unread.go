@@ -5,8 +5,6 @@ import (
 	"context"
 	"time"
 
-	message "muster/feature/messaging/message/state"
-	pubsub "muster/feature/messaging/pubsub/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/feature/messaging/wanted"
 	"muster/fsm"
@@ -51,23 +49,6 @@ func (u Unread) BrowserLevel(r fsm.Reader, user jid.JID) wanted.Level {
 	}
 	stored, _ := rooms.Get(r, room)
 	return wanted.RoomDefault(stored.Config.GetMembersOnly(), stored.Config.GetAnonymous(), rooms.HasManyMembers(r, room))
-}
-
-// LastActivity returns the number of the newest message in a user's archive, bookmarked rooms and rooms of membership.
-// While it stays the same, nothing has become unread there.
-func LastActivity(control, messages fsm.Reader, user jid.JID) (newest uint64) {
-	note := func(owner string) {
-		newest = max(newest, message.LastActivity(messages, owner, "", message.Last(messages)).Number)
-	}
-	note(user.String())
-	for _, room := range rooms.Affiliated(control, user) {
-		note(room.JID.String())
-	}
-	pubsub.Newest(control, user, nsBookmarks, 0, func(bookmark pubsub.Item) bool {
-		note(bookmark.ID)
-		return true
-	})
-	return newest
 }
 
 // Unread finds the conversations of c's user that are unread and have had a message since a time.

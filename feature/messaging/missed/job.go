@@ -41,8 +41,9 @@ const (
 // sweep is the job's state on the node that runs it. A successor needs none of it.
 type sweep struct {
 	*Feature
-	began time.Time
-	users map[string]*visit
+	began    time.Time
+	users    map[string]*visit
+	activity inbox.Activity
 
 	from        string // the user with whom the round continues
 	round       int
@@ -56,12 +57,14 @@ type sweep struct {
 
 // visit is what the job has learned about one user.
 type visit struct {
-	round   int
-	created time.Time // of the account
-	present time.Time // when the user was last seen present, or may have been
-	next    time.Time // before which no email can be due
-	settled uint64    // the user's activity when nothing was missed
-	last    sent
+	round    int
+	created  time.Time // of the account
+	jid      jid.JID
+	revision uint64    // of the account, which was active and had an email address
+	present  time.Time // when the user was last seen present, or may have been
+	next     time.Time // before which no email can be due
+	settled  uint64    // the user's activity when nothing was missed
+	last     sent
 
 	deferred bool // the mail server has deferred an email since the last one that it accepted
 }
@@ -100,18 +103,19 @@ func (s *sweep) step(ctx context.Context) (more bool, err error) {
 		return false, fault.New(fault.NotAcceptable, "missed-email", "", "chat.email is on, but "+err.Error())
 	}
 
-	var names []string
+	accounts := make([]user.User, 0, usersPerStep+1)
 	user.Scan(s.r.State(), "", s.from, func(u user.User) bool {
-		names = append(names, u.Name)
-		return len(names) <= usersPerStep
+		accounts = append(accounts, u)
+		return len(accounts) <= usersPerStep
 	})
 
 	floor := enabledAt(s.r.State())
-	for i, name := range names {
-		if s.from = name; i == usersPerStep {
+	for i, account := range accounts {
+		s.from = account.Name
+		if i == usersPerStep {
 			return true, nil
 		}
-		if err := s.serve(ctx, name, floor); err != nil {
+		if err := s.serve(ctx, account, floor); err != nil {
 			return false, err
 		}
 	}
@@ -132,29 +136,18 @@ func (s *sweep) endRound() {
 }
 
 // serve sends a user's email if one is due. An error keeps the round at this user.
-func (s *sweep) serve(ctx context.Context, name string, floor time.Time) error {
-	account, _ := user.Get(s.r.State(), name)
-	u, err := jid.Parse(name)
-	if err != nil || !account.Active() || !s.r.Live().Bool(setEnabled) {
-		return nil
-	}
-	if addressOf(account) == "" {
-		s.unaddressed++
+func (s *sweep) serve(ctx context.Context, account user.User, floor time.Time) error {
+	v := s.visitOf(account)
+	if v == nil {
 		return nil
 	}
 
-	v := s.users[name]
-	if v == nil || !v.created.Equal(account.Created) {
-		v = &visit{created: account.Created, present: s.began, next: time.Now()}
-		s.users[name] = v
-	}
-	v.round = s.round
-
+	u := v.jid
 	if s.isPresent(u) {
 		v.present = time.Now()
 		v.next = v.present.Add(choices.MinEmailDelay)
 	}
-	if time.Now().Before(v.next) || !s.isDue(u, v) {
+	if time.Now().Before(v.next) || !s.r.Live().Bool(setEnabled) || !s.isDue(u, v) {
 		return nil
 	}
 
@@ -166,6 +159,31 @@ func (s *sweep) serve(ctx context.Context, name string, floor time.Time) error {
 		return err
 	}
 	return pause.For(ctx, time.Until(s.nextEmail)) // afterwards, so that no email waits with outdated content
+}
+
+// visitOf counts an account in this round. It returns nil for one that gets no email.
+func (s *sweep) visitOf(account user.User) *visit {
+	v := s.users[account.Name]
+	if v != nil && v.revision == account.Revision && v.created.Equal(account.Created) {
+		v.round = s.round
+		return v
+	}
+
+	u, err := jid.Parse(account.Name)
+	if err != nil || !account.Active() {
+		return nil
+	}
+	if addressOf(account) == "" {
+		s.unaddressed++
+		return nil
+	}
+
+	if v == nil || !v.created.Equal(account.Created) {
+		v = &visit{created: account.Created, jid: u, present: s.began, next: time.Now()}
+		s.users[account.Name] = v
+	}
+	v.round, v.revision = s.round, account.Revision
+	return v
 }
 
 func (s *sweep) isPresent(u jid.JID) bool {
@@ -184,15 +202,24 @@ func addressOf(account user.User) string {
 
 // isDue makes the checks that need no conversation list. If it returns false, it has set the time of the next visit.
 func (s *sweep) isDue(u jid.JID, v *visit) bool {
-	now, choice := time.Now(), s.choices.EmailOf(s.r.State(), u)
-	stored := s.lastSent(u)
+	now := time.Now()
+	if earliest := v.present.Add(choices.MinEmailDelay); now.Before(earliest) {
+		v.next = earliest
+		return false
+	}
+	if s.activity.Last(s.r.State(), s.r.Messages(), u) == v.settled {
+		v.next = now.Add(choices.MinEmailDelay)
+		return false
+	}
+
+	choice, stored := s.choices.EmailOf(s.r.State(), u), s.lastSent(u)
 	v.last = sent{latest(v.last.at, stored.at), latest(v.last.through, stored.through)}
 
 	if earliest := latest(v.present.Add(choice.Delay), v.last.at.Add(emailInterval)); now.Before(earliest) {
 		v.next = earliest
 		return false
 	}
-	if choice.Never || inbox.LastActivity(s.r.State(), s.r.Messages(), u) == v.settled {
+	if choice.Never {
 		v.next = now.Add(choices.MinEmailDelay)
 		return false
 	}
@@ -206,7 +233,7 @@ func (s *sweep) isDue(u jid.JID, v *visit) bool {
 // missed returns what an email would list now. If that is nothing, it has set the time of the next visit.
 func (s *sweep) missed(ctx context.Context, u jid.JID, v *visit, floor time.Time) []conversation {
 	now, choice := time.Now(), s.choices.EmailOf(s.r.State(), u)
-	activity := inbox.LastActivity(s.r.State(), s.r.Messages(), u)
+	activity := s.activity.Last(s.r.State(), s.r.Messages(), u)
 	all, err := s.unread(ctx, u, latest(floor, v.created, v.last.through, choice.Published, now.Add(-maxAge)))
 	if err != nil { // the home node is failing over, and the next round asks again
 		s.noteLag(v)
@@ -239,7 +266,8 @@ func (s *sweep) send(ctx context.Context, u jid.JID, v *visit, all []conversatio
 	if !found {
 		err = fault.New(fault.NotAcceptable, "missed-email", "", "the web chat's URL is not known; set chat.address")
 	}
-	if err != nil || !account.Active() || addressOf(account) == "" {
+	sameAccount := account.Created.Equal(v.created) // the step has read it before the pauses of earlier emails
+	if err != nil || !sameAccount || !account.Active() || addressOf(account) == "" {
 		return err
 	}
 

@@ -41,6 +41,13 @@ func LastActivity(r fsm.Reader, owner, with string, until uint64) (a Activity) {
 	return a
 }
 
+// NewestIn returns the number of an archive's newest message that was not imported, or 0.
+func NewestIn(r fsm.Reader, owner string) (newest uint64) {
+	s := source{r: r, q: &Query{Owner: owner}}
+	s.scan(span{hi: Last(r) + 1}, true, func(n uint64) bool { newest = n; return false })
+	return newest
+}
+
 // ImportedEnds identifies the oldest and the newest imported message of an archive, so that caches can notice an import.
 func ImportedEnds(r fsm.Reader, owner string) (ends [2]uint64) {
 	s := source{r: r, q: &Query{Owner: owner}}
