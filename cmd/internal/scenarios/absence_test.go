@@ -5,10 +5,13 @@ import (
 	"testing"
 	"time"
 
+	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/presence/absence"
+	"muster/feature/presence/choices"
 	"muster/feature/presence/composed"
 	"muster/feature/presence/endtime"
 	"muster/fsm/user"
+	"muster/internal/jid"
 	"muster/router/stanza"
 )
 
@@ -45,15 +48,19 @@ func (c *client) wantNotice(want string) {
 // choose publishes an item of the web chat's node for status, absence and alerts.
 func (c *client) choose(id, payload string) {
 	c.w.t.Helper()
+	if answer := c.tryChoice(id, payload); answer.IsError() {
+		c.w.t.Fatalf("the item was refused: %s", answer.Inner)
+	}
+}
+
+func (c *client) tryChoice(id, payload string) *stanza.Packet {
+	c.w.t.Helper()
 	field := func(name, value string) string {
 		return "<field var='" + name + "'><value>" + value + "</value></field>"
 	}
 	options := field("FORM_TYPE", stanza.NSPubSub+"#publish-options") + field("pubsub#access_model", "whitelist") + field("pubsub#max_items", "max")
-	answer := c.request("", "set", "<pubsub xmlns='"+stanza.NSPubSub+"'><publish node='urn:muster:chat:status'><item id='"+id+"'>"+payload+"</item></publish>"+
+	return c.request("", "set", "<pubsub xmlns='"+stanza.NSPubSub+"'><publish node='urn:muster:chat:status'><item id='"+id+"'>"+payload+"</item></publish>"+
 		"<publish-options><x xmlns='jabber:x:data' type='submit'>"+options+"</x></publish-options></pubsub>")
-	if answer.IsError() {
-		c.w.t.Fatalf("the item was refused: %s", answer.Inner)
-	}
 }
 
 func TestAbsence(t *testing.T) {
@@ -268,5 +275,44 @@ func TestAbsenceIsRefused(t *testing.T) {
 				t.Errorf("%s %q: %v, want %q", c.field, c.value, err, c.want)
 			}
 		}
+	})
+}
+
+func TestChoicePastItsLimitIsRefused(t *testing.T) {
+	withColleagues(t, func(w *world, _ *client) {
+		w.step("online alice/desk 1")
+		for _, c := range []struct {
+			id, element, unit string
+			limit             int
+			want              string
+		}{
+			{"absence", "absence", "长", 200, "to 200 characters"},
+			{"current", "status", "长", 200, "to 200 characters"},
+			{"alerts", "alerts", "<quiet day='1' from='18:00' to='19:00'/>", 14, "at most 14 periods"},
+		} {
+			payload := func(n int) string {
+				return "<" + c.element + " xmlns='urn:muster:chat'>" + strings.Repeat(c.unit, n) + "</" + c.element + ">"
+			}
+			stored := func() string {
+				xml, _ := pubsub.PrivateNode(choices.Node).Item(w.machine, jid.MustParse(aliceJID), c.id)
+				return string(xml)
+			}
+
+			w.client("alice/desk").choose(c.id, payload(c.limit))
+			before := stored()
+			answer := string(w.client("alice/desk").tryChoice(c.id, payload(c.limit+1)).Inner)
+			if !strings.Contains(answer, "not-acceptable") || !strings.Contains(answer, c.want) || stored() != before {
+				t.Errorf("%s past its limit: %s", c.id, answer)
+			}
+		}
+	})
+}
+
+func TestStoredAbsencePastItsLimitIsShown(t *testing.T) {
+	withColleagues(t, func(w *world, bob *client) {
+		xml := "<absence xmlns='urn:muster:chat'>" + strings.Repeat("长", 201) + "</absence>"
+		w.must(pubsub.PrivateNode(choices.Node).PublishEntry(w.machine, jid.MustParse(aliceJID), "absence", []byte(xml)))
+		w.settle()
+		bob.wantNotice(strings.Repeat("长", 200))
 	})
 }

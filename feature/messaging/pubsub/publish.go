@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"muster/feature/messaging/pubsub/state"
+	"muster/feature/presence/choices"
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/log"
@@ -90,6 +91,9 @@ func (q *request) publish() *stanza.Error {
 			if payload[0].Space == stanza.NSClient { // where it is sent again its namespace would be another one
 				return special(stanza.BadRequest, "the payload must have its own namespace", "invalid-payload")
 			}
+			if refusal := q.checkItem(it.ID, payload[0]); refusal != nil {
+				return refusal
+			}
 			it.XML = payload[0].Append(nil)
 		default:
 			return special(stanza.BadRequest, "an item must have exactly one payload", "invalid-payload")
@@ -116,6 +120,14 @@ func (q *request) publish() *stanza.Error {
 		}
 		return q.propose(done, state.PublishEntries(q.c.State(), q.c.User(), q.node, options, items...)...)
 	})
+}
+
+// checkItem applies the limits of the PEP node whose items the server interprets.
+func (q *request) checkItem(id string, payload *stanza.Element) *stanza.Error {
+	if q.service() || q.node != choices.Node {
+		return nil
+	}
+	return choices.CheckLimits(id, payload)
 }
 
 // publishes refuses somebody who may not publish in the node: others may if they can read it and its user lets them.
