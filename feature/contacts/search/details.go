@@ -6,10 +6,7 @@ import (
 	"strings"
 
 	details "muster/feature/identity/details/state"
-	phones "muster/feature/identity/phones/state"
-	"muster/fsm"
 	"muster/internal/format/namematch"
-	"muster/internal/jid"
 )
 
 // Bounds of matching phone numbers, in digits.
@@ -20,13 +17,11 @@ const (
 )
 
 // detailsOf returns what finds a user besides the name. The CUCM line stands in for a missing phone number.
-func detailsOf(r fsm.Reader, who jid.JID, withLDAP bool) (d details.Details, searched string) {
-	d = details.Get(r, who.String())
+func detailsOf(d details.Details, line string, withLDAP bool) (shown details.Details, searched string) {
 	if d.FromLDAP && !withLDAP {
 		d = details.Details{}
 	}
 
-	line := phones.Line(r, who)
 	var words []string
 	for _, text := range []string{d.Title, d.Department, d.Phone, d.Mobile, line} {
 		words = append(words, detailWords(namematch.Fold(text))...)

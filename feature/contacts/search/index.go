@@ -41,7 +41,7 @@ func (e *entry) found() found {
 	return one
 }
 
-func (x *index) entryOf(r fsm.Reader, u *user.User) entry {
+func (x *index) entryOf(u *user.User, stored details.Details, line string) entry {
 	j, err := jid.Parse(u.Name)
 	if err != nil || !u.Live() {
 		return entry{address: u.Name}
@@ -49,7 +49,7 @@ func (x *index) entryOf(r fsm.Reader, u *user.User) entry {
 
 	name := namematch.Fold(u.DisplayName + " " + j.Local)
 	spelled := name + namematch.Spellings(u.DisplayName)
-	d, words := detailsOf(r, j, x.withLDAP)
+	d, words := detailsOf(stored, line, x.withLDAP)
 	return entry{u.Name, u.DisplayName, u.Email, j, d, namematch.Fold(u.Email), u.Duty, spelled + words, len(name), len(spelled)}
 }
 
@@ -171,7 +171,8 @@ func (x *index) refresh(r fsm.Reader) {
 	for address := range dirty {
 		e := entry{address: address}
 		if u, ok := user.Get(r, address); ok {
-			e = x.entryOf(r, &u)
+			line, _ := r.Get(phones.Lines, []byte(address))
+			e = x.entryOf(&u, details.Get(r, address), string(line))
 		}
 		slot, known := x.slotOf(address)
 		if !known {
@@ -187,11 +188,17 @@ func (x *index) refresh(r fsm.Reader) {
 }
 
 func (x *index) rebuild(r fsm.Reader) {
-	var all []entry
+	stored, lines := details.All(r), map[string]string{}
+	r.Scan(phones.Lines, nil, nil, func(name, line []byte) bool {
+		lines[string(name)] = string(line)
+		return true
+	})
+
+	all := make([]entry, 0, user.Count(r))
 	x.withLDAP = withDirectory.Get(r, 0)
 	user.ScanWithDuties(r, "", "", func(u user.User) bool {
 		if u.Live() {
-			all = append(all, x.entryOf(r, &u))
+			all = append(all, x.entryOf(&u, stored[u.Name], lines[u.Name]))
 		}
 		return true
 	})

@@ -64,16 +64,10 @@ func (j *retractionJob) scan(r fsm.Reader) (more bool) {
 		j.next = message.FirstSince(r, newest.Time.Add(-retractionReach))
 	}
 
-	left := retractionScan
-	message.EachFrom(r, j.next, func(m *message.Message) bool {
-		if message.MayAmend(m.XML) {
-			j.queued[m.From] = append(j.queued[m.From], m.Number)
-		}
-		j.next = m.Number + 1
-		left--
-		return left > 0
+	j.next, more = message.EachAmendingFrom(r, j.next, retractionScan, func(m *message.Message) {
+		j.queued[m.From] = append(j.queued[m.From], m.Number)
 	})
-	return left == 0
+	return more
 }
 
 // authorQueues has message numbers by author. A retraction can take a long search, so the authors take turns.

@@ -223,6 +223,26 @@ func EachSince(r fsm.Reader, t time.Time, fn func(*Message) bool) {
 	EachFrom(r, FirstSince(r, t), fn)
 }
 
+// EachAmendingFrom calls fn for the messages that may be retractions or corrections, among at most limit from a number
+// on. It decodes no others. It returns the number with which to continue, and whether it has reached the limit.
+func EachAmendingFrom(r fsm.Reader, number uint64, limit int, fn func(*Message)) (next uint64, more bool) {
+	next = number
+	r.Scan(Messages, nil, numberKey(number), func(k, v []byte) bool {
+		if MayAmend(v) {
+			var row messagepb.MessageRow
+			fsm.Decode(Messages, v, &row)
+			if m := message(numberOf(k), &row); MayAmend(m.XML) {
+				fn(&m)
+			}
+		}
+
+		next = numberOf(k) + 1
+		limit--
+		return limit > 0
+	})
+	return next, limit == 0
+}
+
 // EachFrom calls fn for the messages from a number on, until it returns false.
 func EachFrom(r fsm.Reader, number uint64, fn func(*Message) bool) {
 	r.Scan(Messages, nil, numberKey(number), func(k, v []byte) bool {
