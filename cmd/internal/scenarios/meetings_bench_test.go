@@ -38,7 +38,8 @@ func (m *meetingWatcher) Deliver(p *stanza.Packet) error {
 func (*meetingWatcher) End(stanza.StreamCondition, string) {}
 
 // BenchmarkMeetingsEnd ends the meetings of all users of one node at the same time, while two other users chat.
-// Each user is online and has 20 contacts. There is no XML, TLS or disk.
+// Each user is online and has 20 contacts. The ends are shown over calendar.spread, plus up to a second.
+// There is no XML, TLS or disk.
 func BenchmarkMeetingsEnd(b *testing.B) {
 	const contacts = 20
 	w := newCluster(b, 1, onPebble(b))
@@ -80,7 +81,8 @@ func BenchmarkMeetingsEnd(b *testing.B) {
 	alice := online("alice")
 	online("bob")
 
-	lead := 15*time.Second + time.Duration(users)*time.Millisecond // in which all calendars are read
+	const readTime = 3 * time.Millisecond // per calendar: the poller asks for 100 every 200 ms, and needs a reserve
+	lead := 15*time.Second + time.Duration(users)*readTime
 	end, deliveries := time.Now().Add(lead), int64(users*(contacts+1))
 	for i := range users {
 		w.calendars.meet(name(i)+"@"+domain, -time.Hour, time.Until(end), "busy")
