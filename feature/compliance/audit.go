@@ -15,7 +15,8 @@ const auditPage = 100
 // listAudit shows compliance officers, who cannot read the whole audit log, what was done with the record.
 func (f *Feature) listAudit(_ context.Context, in *complianceapi.AuditQuery) (*complianceapi.AuditList, error) {
 	out, last := &complianceapi.AuditList{Entries: []complianceapi.AuditLine{}}, uint64(0)
-	audit.ScanBack(f.r.State(), uint64(max(in.Before, 0)), func(n audit.Event) bool {
+	filter := audit.Filter{Operation: mayConcernOfficers, Search: in.Search}
+	audit.Search(f.r.State(), uint64(max(in.Before, 0)), filter, func(n audit.Event) bool {
 		if !concernsOfficers(&n) || !operation.Matches(in.Search, n.Actor, n.Operation, n.Subject, n.Text) {
 			return true
 		}
@@ -27,6 +28,11 @@ func (f *Feature) listAudit(_ context.Context, in *complianceapi.AuditQuery) (*c
 		return true
 	})
 	return out, nil
+}
+
+// mayConcernOfficers reports whether concernsOfficers can hold for an entry of an operation.
+func mayConcernOfficers(operation string) bool {
+	return strings.HasPrefix(operation, "settings.") || concernsOfficers(&audit.Event{Operation: operation})
 }
 
 // concernsOfficers reports whether an entry is about the record, its storage, ethical walls or the compliance server.

@@ -72,11 +72,11 @@ func Running(r fsm.Reader) (all []Event) {
 }
 
 // ScanAll is ScanBack, but begins with the running actions if before is 0.
-func ScanAll(r fsm.Reader, before uint64, fn func(n Event) bool) {
+func ScanAll(r fsm.Reader, before uint64, filter Filter, fn func(n Event) bool) {
 	if before == 0 && slices.ContainsFunc(Running(r), func(n Event) bool { return !fn(n) }) {
 		return
 	}
-	ScanBack(r, before, fn)
+	Search(r, before, filter, fn)
 }
 
 // advance applies a note of an action. Notes can be repeated, and can arrive in any order.

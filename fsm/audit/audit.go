@@ -122,17 +122,7 @@ func key(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, numbe
 
 // ScanBack calls fn for each audit entry, newest first, until fn returns false. If before is not 0, only entries with a
 // sequence number less than that value are visited.
-func ScanBack(r fsm.Reader, before uint64, fn func(n Event) bool) {
-	var upper []byte
-	if before != 0 {
-		upper = key(before)
-	}
-	r.ScanBack(Table, nil, upper, func(k, v []byte) bool {
-		var row auditpb.NoteRow
-		fsm.Decode(Table, v, &row)
-		return fn(redact(decode(binary.BigEndian.Uint64(k), &row)))
-	})
-}
+func ScanBack(r fsm.Reader, before uint64, fn func(n Event) bool) { Search(r, before, Filter{}, fn) }
 
 func decode(number uint64, row *auditpb.NoteRow) Event {
 	return Event{

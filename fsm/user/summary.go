@@ -13,7 +13,9 @@ type Summary struct {
 const (
 	imField          = 1
 	presenceField    = 2
+	adminField       = 3
 	displayNameField = 4
+	emailField       = 5
 	sha256Field      = 6
 	sha1Field        = 7
 	revisionField    = 9

@@ -86,6 +86,7 @@ var everyRole = []operation.Role{operation.Administrator, operation.HelpDesk, op
 // open makes the console anew, as another node would have it.
 func (d *desk) open() {
 	c := console.New(console.Options{Node: "node1", Key: []byte(d.key), State: d.world.Rig.M, People: d, Executor: d.executor(), Reports: d.shelf(), Backups: &d.kept, Manual: d.manual,
+		Online:  d.isOnline,
 		Figures: func(context.Context) []adminapi.Figures { return d.figures }, Logger: slog.New(slog.DiscardHandler)})
 	d.mux = nethttp.NewServeMux()
 	d.patterns = nil
@@ -171,6 +172,20 @@ func (d *desk) Role(name string) operation.Role {
 		return operation.Administrator
 	}
 	return roles.Get(d.world.Rig.M, name)
+}
+
+// RoleHolders implements People.
+func (d *desk) RoleHolders() map[string]bool {
+	holders := map[string]bool{}
+	roles.Each(d.world.Rig.M, func(name string, _ operation.Role) bool {
+		holders[name] = true
+		return true
+	})
+	return holders
+}
+
+func (d *desk) isOnline(who jid.JID) bool {
+	return slices.ContainsFunc(d.world.Rows, func(r presencestore.Row) bool { return r.User == who })
 }
 
 // EndSession implements People.

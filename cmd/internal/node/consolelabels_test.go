@@ -41,7 +41,7 @@ func TestTranslationsOfFields(t *testing.T) {
 		}
 	}
 	for _, kind := range operate.Kinds {
-		r, err := d.world.Operator.Report(t.Context(), kind.Name)
+		r, err := d.world.Operator.Report(t.Context(), kind.Name, 0)
 		if err != nil {
 			t.Fatal(err)
 		}

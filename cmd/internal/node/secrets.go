@@ -32,7 +32,9 @@ func (n *Node) run(ctx context.Context, name string) (any, error) {
 // shelf makes and keeps reports.
 func (n *Node) shelf() *reports.Shelf {
 	return &reports.Shelf{State: n.machine, Propose: n.change, Kinds: operate.Kinds,
-		Make: func(ctx context.Context, kind string) (report.Report, error) { return n.Operator().Report(ctx, kind) }}
+		Make: func(ctx context.Context, kind string, rows int) (report.Report, error) {
+			return n.Operator().Report(ctx, kind, rows)
+		}}
 }
 
 // Seal encrypts a secret for the log; name is where it will stand.

@@ -26,8 +26,9 @@ func (q *request) auditEntries(operation string) auditPage {
 	page := auditPage{Nodes: cluster.NamesEver(q.c.o.State)}
 	before, _ := strconv.ParseUint(q.FormValue("before"), 10, 64) // 0: from the latest
 	wanted := q.search()
-	audit.ScanAll(q.c.o.State, before, func(n audit.Event) bool {
-		if operation != "" && n.Operation != operation || wanted != "" && !entryHasWords(n, wanted) {
+	filter := audit.Filter{Search: wanted, Operation: func(name string) bool { return operation == "" || name == operation }}
+	audit.ScanAll(q.c.o.State, before, filter, func(n audit.Event) bool {
+		if !filter.Operation(n.Operation) || !entryHasWords(n, wanted) {
 			return true
 		}
 		if len(page.Notes) >= notesPerPage && n.Number != 0 {

@@ -15,6 +15,7 @@ import (
 	nethttp "net/http"
 	"net/netip"
 	"net/url"
+	"sync/atomic"
 	"time"
 
 	"muster/edges"
@@ -44,6 +45,8 @@ type People interface {
 	RecordSSO(who jid.JID, from netip.Addr, client, mechanism string)
 	// Role returns what a user is; "" for somebody who administers nothing.
 	Role(user string) operation.Role
+	// RoleHolders returns the users who were given a role, directly or through a group. It omits the administrators.
+	RoleHolders() map[string]bool
 	// EndSession ends a session on all nodes. It would have ended by itself at until.
 	EndSession(ctx context.Context, session []byte, until time.Time) error
 	// Ended reports whether EndSession was called for a session.
@@ -64,6 +67,7 @@ type Options struct {
 	Reports  Reports
 	Backups  Backups
 	Figures  func(ctx context.Context) []adminapi.Figures // of the nodes that answer
+	Online   func(user jid.JID) bool                      // reports whether a user has an available session
 	Logger   *slog.Logger
 }
 
@@ -78,6 +82,7 @@ type Console struct {
 	submitted  submissions
 	handed     handedOver     // certificates
 	manual     *manual.Manual // may be nil
+	activity   atomic.Pointer[countedActivity]
 	cross      *nethttp.CrossOriginProtection
 	now        func() time.Time
 }

@@ -13,7 +13,7 @@ func TestExplainNamesFieldsInsteadOfCommands(t *testing.T) {
 		"run muster secret set cucm --callmanager berlin":     "run muster secret set cucm --callmanager berlin",
 		"ldap://ldap.base and files.log.example.com are down": "ldap://ldap.base and files.log.example.com are down",
 	} {
-		if got := languages["en"].explain(text); got != want {
+		if got := languages()["en"].explain(text); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}
@@ -29,7 +29,7 @@ func TestCapitalLeavesValuesAlone(t *testing.T) {
 
 func TestTomorrowHasADate(t *testing.T) {
 	now := time.Date(2027, 1, 4, 12, 0, 0, 0, time.UTC)
-	if got := languages["en"].moment(now.Add(24*time.Hour), now); got != "5 Jan 12:00 UTC" {
+	if got := languages()["en"].moment(now.Add(24*time.Hour), now); got != "5 Jan 12:00 UTC" {
 		t.Errorf("got %s", got)
 	}
 }

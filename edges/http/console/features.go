@@ -36,11 +36,17 @@ type feature struct {
 
 var featureIcons = map[string]string{"room": "chat", "directory": "book", "pubsub": "box", "token": "key", "sync": "people"}
 
+// featureOf returns the feature whose generated page offers an operation, if one does.
+func featureOf(o operation.Operation) (name string, ok bool) {
+	name, _, _ = strings.Cut(o.Name, ".")
+	return name, !slices.Contains(ownPages, name) && !slices.Contains(ownOperations, o.Name)
+}
+
 // features returns those with something that the reader may do.
 func (q *request) features() (all []feature) {
 	for _, o := range q.c.o.Executor.Generic() {
-		name, _, _ := strings.Cut(o.Name, ".")
-		if !q.may(o.Role) || slices.Contains(ownPages, name) || slices.Contains(ownOperations, o.Name) {
+		name, ok := featureOf(o)
+		if !ok || !q.may(o.Role) {
 			continue
 		}
 		if n := len(all); n == 0 || all[n-1].Name != name {
@@ -107,6 +113,8 @@ type operationView struct {
 	Failed bool // its output says that a test failed
 	More   bool // its output says that a list is cut off
 	Fields []operation.Field
+
+	cut func(field string, rows []json.RawMessage) []json.RawMessage // selects the rows of Out's tables; nil: all
 }
 
 // label is what an operation's button says.
@@ -209,6 +217,8 @@ func ownPageOf(name string, input url.Values) string {
 	switch {
 	case name == "room.import":
 		return Root + roomImport.Path
+	case name == "roster.export":
+		return Root + "migration"
 	case name == "usergroup.create":
 		return Root + "new-usergroup"
 	case name == "usergroup.show" && input.Get("group") != "":
@@ -356,7 +366,7 @@ func (q *request) runView(ctx context.Context, v *operationView, values map[stri
 		return err
 	}
 
-	v.Out, v.Ran, v.More = q.blocks(out, v.Operation), true, operation.IsCutOff(out)
+	v.Out, v.Ran, v.More = q.blocks(out, v), true, operation.IsCutOff(out)
 	status, isStatus := out.(failingStatus)
 	v.Failed = operation.HasFailed(out) || isStatus && status.IsFailing()
 	return nil
@@ -383,7 +393,8 @@ type cell struct {
 }
 
 // blocks takes an answer apart, in the order of its fields.
-func (q *request) blocks(out any, o operation.Operation) []block {
+func (q *request) blocks(out any, v *operationView) []block {
+	o := v.Operation
 	text, err := json.Marshal(out)
 	if err != nil {
 		return nil
@@ -403,6 +414,9 @@ func (q *request) blocks(out any, o operation.Operation) []block {
 
 		var rows []json.RawMessage
 		if json.Unmarshal(p.value, &rows) == nil && rows != nil {
+			if v.cut != nil {
+				rows = v.cut(p.name, rows)
+			}
 			if p.name != "call_managers" || len(rows) > 1 { // a single CUCM cluster would repeat the totals
 				tables = append(tables, q.table(p.name, rows, o))
 			}
@@ -424,6 +438,7 @@ func (q *request) table(name string, rows []json.RawMessage, o operation.Operati
 	show, err := q.showOf(o)
 	link := err == nil && q.may(show.Role) && show.Name != o.Name && len(show.Fields()) > 0
 	keys := q.subjectFields(o)
+	columnOf := map[string]int{} // by field
 	for _, raw := range rows {
 		pairs := pairsOf(raw)
 		if pairs == nil {
@@ -431,10 +446,14 @@ func (q *request) table(name string, rows []json.RawMessage, o operation.Operati
 		}
 		row, subject, named := make([]cell, len(b.Columns)), url.Values{}, 0
 		for _, p := range pairs {
-			title := q.texts.field(o.Name, name+"."+p.name)
-			i := slices.Index(b.Columns, title)
-			if i < 0 {
-				i, b.Columns, row = len(b.Columns), append(b.Columns, title), append(row, cell{})
+			i, known := columnOf[p.name]
+			if !known {
+				title := q.texts.field(o.Name, name+"."+p.name)
+				i = slices.Index(b.Columns, title)
+				if i < 0 {
+					i, b.Columns, row = len(b.Columns), append(b.Columns, title), append(row, cell{})
+				}
+				columnOf[p.name] = i
 			}
 			row[i] = q.cell(p)
 			var value string

@@ -29,7 +29,7 @@ func TestIntegrationTexts(t *testing.T) {
 		}
 	}
 	for _, key := range keys {
-		if languages["en"].lines[key] == "" {
+		if languages()["en"].lines[key] == "" {
 			t.Errorf("there is no text %s", key)
 		}
 	}

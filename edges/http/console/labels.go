@@ -13,7 +13,7 @@ import (
 
 // field is the label of a field of an operation or report. path is the field's name, or LIST.NAME for a column.
 func (t *texts) field(op, path string) string {
-	return cmp.Or(t.fieldLabel(op, path), languages["en"].fieldLabel(op, path), titleOf(path[strings.LastIndex(path, ".")+1:]))
+	return cmp.Or(t.fieldLabel(op, path), languages()["en"].fieldLabel(op, path), titleOf(path[strings.LastIndex(path, ".")+1:]))
 }
 
 // inputLabel is the label of a field of an operation's input.
@@ -52,7 +52,7 @@ func MissingInputLabels(op, field string) []string {
 }
 
 func languagesWithout(text func(*texts) string) (codes []string) {
-	for code, t := range languages {
+	for code, t := range languages() {
 		if text(t) == "" {
 			codes = append(codes, code)
 		}

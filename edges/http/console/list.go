@@ -3,6 +3,7 @@ package console
 import (
 	"cmp"
 	"fmt"
+	"net/url"
 	"reflect"
 	"slices"
 	"strconv"
@@ -14,7 +15,10 @@ import (
 // A list page has a search field, a create button, a table, paging and an empty state. The template "list" renders
 // them; a page defines only "columns" and "rows". The texts empty.NAME and emptytext.NAME explain an empty list.
 
-const rowsPerPage = 100
+const (
+	rowsPerPage     = 100
+	offsetParameter = "offset"
+)
 
 // listSpec is what differs between list pages.
 type listSpec struct {
@@ -26,6 +30,8 @@ type listSpec struct {
 	cursor   string   // the query parameter by which the handler pages; "": the list pages itself
 	keep     []string // query parameters that a search retains
 }
+
+func (s listSpec) searchParameter() string { return cmp.Or(s.param, "search") }
 
 // listButton is offered to the roles that may run its operation.
 type listButton struct{ operation, label, path string }
@@ -75,7 +81,7 @@ func (v *view) List(name string, rows any, next ...any) *listView {
 }
 
 func (v *view) list(name string, spec listSpec, rows any, next ...any) *listView {
-	l := &listView{view: v, Name: name, URL: Root + spec.path, Hint: v.T(cmp.Or(spec.hint, "list.find")), Param: cmp.Or(spec.param, "search"), Rows: rows, Keep: spec.keep}
+	l := &listView{view: v, Name: name, URL: Root + spec.path, Hint: v.T(cmp.Or(spec.hint, "list.find")), Param: spec.searchParameter(), Rows: rows, Keep: spec.keep}
 	l.Search = strings.TrimSpace(v.q.URL.Query().Get(l.Param))
 	if v.q.mayRun(spec.create.operation) {
 		l.Create = &navLink{Label: v.T(spec.create.label), URL: Root + spec.create.path}
@@ -83,14 +89,10 @@ func (v *view) list(name string, spec listSpec, rows any, next ...any) *listView
 	if !spec.searched {
 		l.Rows = v.Matching(rows)
 	}
-	query, cursor := v.q.URL.Query(), cmp.Or(spec.cursor, "offset")
+	query, cursor := v.q.URL.Query(), cmp.Or(spec.cursor, offsetParameter)
 	if spec.cursor == "" {
 		all := reflect.ValueOf(l.Rows)
-		from, _ := strconv.Atoi(query.Get(cursor))
-		if from < 0 || from >= all.Len() {
-			from = 0
-		}
-		to := min(from+rowsPerPage, all.Len())
+		from, to := pageBounds(query, all.Len())
 		if l.Rows = all.Slice(from, to).Interface(); to < all.Len() {
 			next = []any{to}
 		}
@@ -104,6 +106,15 @@ func (v *view) list(name string, spec listSpec, rows any, next ...any) *listView
 		l.Next = l.URL + "?" + query.Encode()
 	}
 	return l
+}
+
+// pageBounds returns the requested page of a list with count rows.
+func pageBounds(query url.Values, count int) (from, to int) {
+	from, _ = strconv.Atoi(query.Get(offsetParameter))
+	if from < 0 || from >= count {
+		from = 0
+	}
+	return from, min(from+rowsPerPage, count)
 }
 
 // search returns the text of a list's search field.

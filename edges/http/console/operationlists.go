@@ -90,6 +90,7 @@ type operationListPage struct {
 	Columns     []string
 	HasActions  bool
 	rows        []operationRow
+	next        int // offset of the next page, if rows has only one; 0: there is none
 }
 
 type operationRow struct {
@@ -129,6 +130,9 @@ func (q *request) showOperationList(tabs []operationList) error {
 			page.Filters, ready = append(page.Filters, f), ready && (f.Optional || q.FormValue(f.Name) != "")
 		}
 	}
+	if page.searches() || q.search() == "" {
+		page.cut = page.pageOfRows(q.URL.Query())
+	}
 	if ready {
 		q.problem = q.run(&page.operationView)
 	}
@@ -150,6 +154,26 @@ func (q *request) showOperationList(tabs []operationList) error {
 		}
 	}
 	return q.page("operationlist", page)
+}
+
+// searches reports whether the operation applies the search itself.
+func (p *operationListPage) searches() bool {
+	return slices.ContainsFunc(p.Fields, func(f operation.Field) bool { return f.Name == "search" })
+}
+
+// pageOfRows cuts the list before its cells are made, which is most of a long list's cost.
+func (p *operationListPage) pageOfRows(query url.Values) func(string, []json.RawMessage) []json.RawMessage {
+	return func(field string, rows []json.RawMessage) []json.RawMessage {
+		if field != p.list.field {
+			return nil
+		}
+
+		from, to := pageBounds(query, len(rows))
+		if to < len(rows) {
+			p.next = to
+		}
+		return rows[from:to]
+	}
 }
 
 // shownOf returns the headings or the cells of a table without those of the list's hidden fields.
@@ -196,6 +220,11 @@ func (q *request) rowActions(l operationList, columns url.Values) (links []navLi
 // List prepares the template "list".
 func (p *operationListPage) List(v *view) *listView {
 	l := p.list
-	searched := slices.ContainsFunc(p.Fields, func(f operation.Field) bool { return f.Name == "search" })
-	return v.list(l.name, listSpec{path: l.path, create: listButton{l.create, "do." + l.create, "do/" + l.create}, searched: searched, keep: []string{"tab"}}, p.rows)
+	spec := listSpec{path: l.path, create: listButton{l.create, "do." + l.create, "do/" + l.create}, keep: []string{"tab"}}
+	if p.cut == nil {
+		return v.list(l.name, spec, p.rows)
+	}
+
+	spec.searched, spec.cursor = true, offsetParameter
+	return v.list(l.name, spec, p.rows, p.next)
 }

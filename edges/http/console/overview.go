@@ -153,7 +153,7 @@ func (q *request) connection(c connection, alarms []monitor.Alarm) system {
 }
 
 func chooseLanguage(q *request) error {
-	if languages[q.PostFormValue("lang")] != nil {
+	if languages()[q.PostFormValue("lang")] != nil {
 		nethttp.SetCookie(q.w, &nethttp.Cookie{Name: "lang", Value: q.PostFormValue("lang"), Path: Root, MaxAge: 365 * 24 * 3600, Secure: true, HttpOnly: true, SameSite: nethttp.SameSiteLaxMode})
 	}
 	return q.leave(inside(q.PostFormValue("next")))

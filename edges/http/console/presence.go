@@ -28,7 +28,7 @@ type composedPresence struct {
 
 // Note returns the status text, if there is one.
 func (p composedPresence) Note() string {
-	if p.Shown == languages["en"].word("composed", string(p.State)) {
+	if p.Shown == languages()["en"].word("composed", string(p.State)) {
 		return ""
 	}
 	return p.Shown

@@ -29,7 +29,7 @@ func TestReplicasLine(t *testing.T) {
 			}
 			p := &picture{Snapshot: adminapi.Snapshot{Status: adminapi.Status{Nodes: pair(), Logs: []adminapi.LogReplication{{Nodes: pair()}}}}}
 			tc.edit(p.Status.Nodes, p.Status.Logs[0].Nodes)
-			line := (&request{texts: languages["en"]}).replicas(p)
+			line := (&request{texts: languages()["en"]}).replicas(p)
 			now := time.Now()
 			all := charts([]sample{{At: now}}, now)
 			hideUnknownLag(all, p)

@@ -14,7 +14,8 @@ import (
 // Reports makes tables of how things are, reads saved ones, and compares them. Who may not see a kind gets none of it.
 type Reports interface {
 	Visible(ctx context.Context) []report.Kind
-	New(ctx context.Context, kind string) (report.Report, error)
+	// Preview may omit the rows after the given number, unless that is 0.
+	Preview(ctx context.Context, kind string, rows int) (report.Report, error)
 	Kept(ctx context.Context, kind string) []report.Head
 	Get(ctx context.Context, id string) (report.Report, error)
 	// Compare returns the earlier report first. after "": how things are now.
@@ -57,7 +58,12 @@ type reportPage struct {
 }
 
 func showReport(q *request) error {
-	r, err := q.c.o.Reports.New(q.Context(), q.PathValue("name"))
+	rows := shownRows
+	if q.FormValue("format") != "" {
+		rows = 0
+	}
+
+	r, err := q.c.o.Reports.Preview(q.Context(), q.PathValue("name"), rows)
 	return q.showReport(r, err)
 }
 
@@ -81,7 +87,7 @@ func (q *request) showReport(r report.Report, err error) error {
 		return q.send(file+".json", "application/json", r.WriteJSON)
 	}
 	shown := r.Rows[:min(shownRows, len(r.Rows))]
-	return q.page("report", reportPage{r, shown, len(r.Rows) - len(shown)})
+	return q.page("report", reportPage{r, shown, len(r.Rows) - len(shown) + r.Omitted})
 }
 
 // send answers with a file.

@@ -21,7 +21,7 @@ func TestFailedPreviewStillAsks(t *testing.T) {
 		x.Add(preview.Handle(func(context.Context, *complianceapi.Proposal) (*complianceapi.Deletions, error) {
 			return nil, fault.New(code, "retention.preview", "", "the cause")
 		}))
-		q := &request{Request: httptest.NewRequest(nethttp.MethodPost, "/", nil), c: &Console{o: Options{Executor: x}}, texts: languages["en"]}
+		q := &request{Request: httptest.NewRequest(nethttp.MethodPost, "/", nil), c: &Console{o: Options{Executor: x}}, texts: languages()["en"]}
 		w := q.warnOfDeletion(change)
 		if (w != nil) != asks || asks && !strings.Contains(w.Deletions[0].Summary, "Changing archive.max_age may delete") {
 			t.Fatalf("%v: %+v", code, w)

@@ -142,7 +142,7 @@ func (q *request) settingWanted(v settingView, area string, page settingsPage) b
 	case page.Short() && !v.Common && !v.Changed(), page.Which == "changed" && !v.Changed(), page.Node != "" && v.Scope != config.Node:
 		return false
 	}
-	return operation.Matches(page.Search, v.Name, v.Title, languages["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
+	return operation.Matches(page.Search, v.Name, v.Title, languages()["en"].lines["label."+v.Name], q.texts.word("area", area), v.Doc, q.texts.server(v.Doc), v.Value)
 }
 
 // saveSettings shows what would change, and changes it when that was confirmed.

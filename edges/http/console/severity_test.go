@@ -56,7 +56,7 @@ func TestJudge(t *testing.T) {
 			t.Errorf("%s: %+v", tt.name, v)
 		}
 		for _, key := range []string{"verdict." + v.Title, "detail." + v.Detail} {
-			if languages["en"].lines[key] == "" && key != "detail.cut" { // the server says that one
+			if languages()["en"].lines[key] == "" && key != "detail.cut" { // the server says that one
 				t.Errorf("%s: there is no text %s", tt.name, key)
 			}
 		}
@@ -70,7 +70,7 @@ func TestTasks(t *testing.T) {
 		{Name: "disk-space@a", Severity: monitor.Warning},
 		{Name: "node-down/b", Severity: monitor.Critical},
 		{Name: "something-new", Severity: monitor.Warning},
-	}, seen(), languages["en"])
+	}, seen(), languages()["en"])
 	if len(all) != 3 || all[0].Subject != "b" || len(all[0].Follows) != 1 || all[1].On != "a" || all[2].Kind != "" {
 		t.Errorf("%+v", all)
 	}
@@ -96,7 +96,7 @@ func TestFaultsAreCauses(t *testing.T) {
 			alarms = append(alarms, monitor.Alarm{Name: name})
 		}
 		var got []string
-		for _, root := range tasks(alarms, p, languages["en"]) {
+		for _, root := range tasks(alarms, p, languages()["en"]) {
 			line := root.Alarm + " " + strings.TrimPrefix(root.URL(), Root) + ":"
 			for _, one := range root.Follows {
 				line += " " + one.Alarm

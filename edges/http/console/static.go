@@ -8,13 +8,14 @@ import (
 	"mime"
 	nethttp "net/http"
 	"path"
+	"sync"
 )
 
 //go:embed static
 var static embed.FS
 
 // versions names the contents of each static file, so that browsers may keep them for ever.
-var versions = func() map[string]string {
+var versions = sync.OnceValue(func() map[string]string {
 	out := map[string]string{}
 	files, err := fs.ReadDir(static, "static")
 	if err != nil {
@@ -29,10 +30,10 @@ var versions = func() map[string]string {
 		out[f.Name()] = hex.EncodeToString(sum[:6])
 	}
 	return out
-}()
+})
 
 // asset returns the address of a static file.
-func asset(name string) string { return Root + "static/" + name + "?v=" + versions[name] }
+func asset(name string) string { return Root + "static/" + name + "?v=" + versions()[name] }
 
 func serveStatic(w nethttp.ResponseWriter, r *nethttp.Request) {
 	name := r.PathValue("file")
@@ -43,7 +44,7 @@ func serveStatic(w nethttp.ResponseWriter, r *nethttp.Request) {
 	}
 	w.Header().Set("Content-Type", mime.TypeByExtension(path.Ext(name)))
 	w.Header().Set("Cache-Control", "no-cache")
-	if r.URL.Query().Get("v") == versions[name] {
+	if r.URL.Query().Get("v") == versions()[name] {
 		w.Header().Set("Cache-Control", "public, max-age=31536000, immutable")
 	}
 	_, _ = w.Write(b) // the browser went away: nobody is left to tell

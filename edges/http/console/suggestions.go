@@ -43,7 +43,7 @@ func (q *request) suggestUsers() (all []suggestion) {
 	}
 
 	words := searchWords(q.search())
-	user.Scan(q.c.o.State, "", "", func(u user.User) bool {
+	user.ScanListings(q.c.o.State, "", func(u user.Listing) bool {
 		if matches(u, words) {
 			all = append(all, suggestion{u.Name, strings.TrimSpace(u.DisplayName + " " + u.Email)})
 		}

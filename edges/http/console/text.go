@@ -7,6 +7,7 @@ import (
 	nethttp "net/http"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 	_ "time/tzdata" // times are shown in the reader's zone, also where the system has no list of them
 
@@ -25,7 +26,9 @@ type texts struct {
 	declared map[string]string // translations of server texts, by key
 }
 
-var languages = map[string]*texts{"en": readTexts("en"), "zh": readTexts("zh")}
+var languages = sync.OnceValue(func() map[string]*texts {
+	return map[string]*texts{"en": readTexts("en"), "zh": readTexts("zh")}
+})
 
 func readTexts(code string) *texts {
 	b, err := textFiles.ReadFile("texts/" + code + ".txt")
@@ -50,18 +53,18 @@ func readTexts(code string) *texts {
 
 // language returns the texts that a browser asks for: those that were chosen, or the first that it knows.
 func language(r *nethttp.Request) *texts {
-	if c, err := r.Cookie("lang"); err == nil && languages[c.Value] != nil {
-		return languages[c.Value]
+	if c, err := r.Cookie("lang"); err == nil && languages()[c.Value] != nil {
+		return languages()[c.Value]
 	}
 
 	wanted, _, _ := bcp47.ParseAcceptLanguage(r.Header.Get("Accept-Language")) // none for a malformed header
 	for _, tag := range wanted {
 		base, _ := tag.Base()
-		if t := languages[base.String()]; t != nil {
+		if t := languages()[base.String()]; t != nil {
 			return t
 		}
 	}
-	return languages["en"]
+	return languages()["en"]
 }
 
 // say returns a text.

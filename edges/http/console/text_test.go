@@ -11,8 +11,8 @@ import (
 // TestTexts: every language has every text with the same values, and each text that the pages name.
 func TestTexts(t *testing.T) {
 	values := regexp.MustCompile(`%(\[\d\])?s`)
-	en := languages["en"]
-	for code, other := range languages {
+	en := languages()["en"]
+	for code, other := range languages() {
 		for key, text := range en.lines {
 			translated, ok := other.lines[key]
 			if !ok {

@@ -93,5 +93,5 @@ func (t *texts) translate(text string, depth int) (out string, ok bool) {
 // The caller must not change the map.
 func Translations(code string) map[string]string {
 	registerSettings()
-	return languages[code].declared
+	return languages()[code].declared
 }

@@ -34,7 +34,7 @@ func TestServerTexts(t *testing.T) {
 		if got := other.server(text); got != want {
 			t.Errorf("%s: got %s, want %s", text, got, want)
 		}
-		if got := languages["en"].server(text); got != text {
+		if got := languages()["en"].server(text); got != text {
 			t.Errorf("English becomes %s", got)
 		}
 	}

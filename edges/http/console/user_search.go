@@ -14,13 +14,15 @@ import (
 )
 
 // matches reports whether a user's JID, name and email address have all folded words, in any order.
-func matches(u user.User, words []string) bool {
+func matches(u user.Listing, words []string) bool {
 	if len(words) == 0 {
 		return true
 	}
 
-	known := namematch.Fold(u.Name + "\n" + u.DisplayName + "\n" + u.Email)
-	return !slices.ContainsFunc(words, func(word string) bool { return !strings.Contains(known, word) })
+	name, displayName, email := namematch.Fold(u.Name), namematch.Fold(u.DisplayName), namematch.Fold(u.Email)
+	return !slices.ContainsFunc(words, func(word string) bool {
+		return !strings.Contains(name, word) && !strings.Contains(displayName, word) && !strings.Contains(email, word)
+	})
 }
 
 // relatedTo returns the groups that a search finds, and the users whom it finds only as colleagues would, such as by title.
@@ -32,8 +34,7 @@ func (q *request) relatedTo(search string) searchapi.Results {
 	found, _ := execute(q, searchapi.OpSearch, searchapi.Query{Search: search}) // the matches by name are useful without
 	words := searchWords(search)
 	found.Users = slices.DeleteFunc(found.Users, func(one searchapi.User) bool {
-		u, _ := user.Get(q.c.o.State, one.JID)
-		return matches(u, words)
+		return matches(user.GetListing(q.c.o.State, one.JID), words)
 	})
 	return found
 }
@@ -79,7 +80,10 @@ func (q *request) usersWithUsername(username string, domains []string) (found []
 func (q *request) usersWithName(text string) (found []string) {
 	const listed = 5
 	words := searchWords(text)
-	user.Scan(q.c.o.State, "", "", func(u user.User) bool {
+	user.ScanListings(q.c.o.State, "", func(u user.Listing) bool {
+		if !matches(u, words) {
+			return true
+		}
 		if name := searchWords(u.DisplayName); !slices.ContainsFunc(words, func(w string) bool { return !slices.Contains(name, w) }) {
 			found = append(found, u.Name)
 		}

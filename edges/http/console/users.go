@@ -70,15 +70,18 @@ func listUsers(q *request) error {
 	}
 	nodes := q.nodeNames()
 	wanted := searchWords(page.Search)
-	user.Scan(q.c.o.State, "", after, func(u user.User) bool {
-		if u.Name == after || !matches(u, wanted) || !q.among(u, page.Which) {
+	belongs := q.partOfUsers(page.Which)
+	user.ScanListings(q.c.o.State, after, func(listed user.Listing) bool {
+		if listed.Name == after || !matches(listed, wanted) || !belongs(listed) {
 			return true
 		}
 		if len(page.People) == usersPerPage {
 			page.Next = page.People[usersPerPage-1].JID
 			return false
 		}
-		page.People = append(page.People, q.person(u, nodes))
+		if u, ok := user.Get(q.c.o.State, listed.Name); ok {
+			page.People = append(page.People, q.person(u, nodes))
+		}
 		return true
 	})
 	if page.Which == "" && after == "" {
@@ -87,18 +90,21 @@ func listUsers(q *request) error {
 	return q.page("users", page)
 }
 
-// among reports whether a user belongs to a part of the list.
-func (q *request) among(u user.User, which string) bool {
+// partOfUsers returns the test for a part of the list. It makes no point read for most users, who fail it.
+func (q *request) partOfUsers(which string) func(user.Listing) bool {
 	switch which {
 	case "online":
-		s, err := execute(q, adminapi.OpSessionsList, adminapi.ListSessions{User: u.Name, Limit: 1})
-		return err == nil && len(s.Sessions) > 0
+		return func(u user.Listing) bool {
+			local, domain, _ := strings.Cut(u.Name, "@") // a stored JID is in its normal form
+			return q.c.o.Online(jid.JID{Local: local, Domain: domain})
+		}
 	case "disabled":
-		return !u.Live()
+		return func(u user.Listing) bool { return !u.Status.Live() }
 	case "roles":
-		return u.Admin || q.c.o.People.Role(u.Name) != ""
+		holders := q.c.o.People.RoleHolders()
+		return func(u user.Listing) bool { return u.Admin || holders[u.Name] && q.c.o.People.Role(u.Name) != "" }
 	}
-	return true
+	return func(user.Listing) bool { return true }
 }
 
 func bareOf(full string) string {

@@ -3,12 +3,10 @@ package console
 import (
 	"bytes"
 	"cmp"
-	"embed"
 	"fmt"
 	"html/template"
 	nethttp "net/http"
 	"net/url"
-	"path"
 	"reflect"
 	"slices"
 	"strings"
@@ -22,24 +20,6 @@ import (
 	"muster/internal/operation"
 )
 
-//go:embed pages/*.html
-var pageFiles embed.FS
-
-// templates has each page with the frame around it.
-var templates = func() map[string]*template.Template {
-	files, err := pageFiles.ReadDir("pages")
-	if err != nil {
-		panic(err)
-	}
-	out := map[string]*template.Template{}
-	for _, f := range files {
-		if name := strings.TrimSuffix(f.Name(), path.Ext(f.Name())); name != "frame" && name != "list" {
-			out[name] = template.Must(template.ParseFS(pageFiles, "pages/frame.html", "pages/list.html", "pages/"+f.Name()))
-		}
-	}
-	return out
-}()
-
 // view is what a page's template gets: its data as D, and methods for all that pages have in common.
 type view struct {
 	D    any
@@ -52,7 +32,7 @@ type view struct {
 func (q *request) show(status int, page string, data any) {
 	v := &view{D: data, q: q, now: q.c.now(), Done: cmp.Or(q.said, q.recall())}
 	var b bytes.Buffer
-	if err := templates[page].ExecuteTemplate(&b, "frame", v); err != nil {
+	if err := render(&b, page, v); err != nil {
 		q.c.o.Logger.Error("console_page_failed", "page", page, "error", err)
 		nethttp.Error(q.w, "this page cannot be shown", nethttp.StatusInternalServerError)
 		return

@@ -299,14 +299,17 @@ type CTIProblem struct {
 
 // check leaves out users without any profile: they use chat only.
 func (f *Feature) check(ctx context.Context, _ *operation.None) (*CTIProblems, error) {
-	r, out := f.router.State(), &CTIProblems{Users: []CTIProblem{}}
-	user.Scan(r, "", "", func(account user.User) bool {
-		u, err := jid.Parse(account.Name)
-		if p, _ := profileOf(r, account.Name); err == nil && p != nil && account.Active() {
-			if problem := ctiProblem(r, u, p); problem != "" {
-				if out.Count++; out.Count <= maxListed {
-					out.Users = append(out.Users, CTIProblem{account.Name, p.Name, problem})
-				}
+	r, out := fsm.ReadAhead(f.router.State()), &CTIProblems{Users: []CTIProblem{}}
+	user.ScanListings(r, "", func(account user.Listing) bool {
+		p, _ := profileOf(r, account.Name)
+		if p == nil || !account.Active() {
+			return ctx.Err() == nil
+		}
+
+		if problem := ctiProblem(r, jid.MustParse(account.Name), p); problem != "" {
+			out.Count++
+			if out.Count <= maxListed {
+				out.Users = append(out.Users, CTIProblem{account.Name, p.Name, problem})
 			}
 		}
 		return ctx.Err() == nil

@@ -139,10 +139,7 @@ func (f *Feature) members(ctx context.Context, in *MemberQuery) (*Memberships, e
 		return nil, err
 	}
 	out, limit := &Memberships{Members: []Membership{}}, cmp.Or(max(in.Limit, 0), defaultMembers)
-	state.EachMember(r, g.ID, in.After, func(m state.Member) bool {
-		if u, _ := user.Get(r, m.JID); !operation.Matches(in.Search, m.JID, u.DisplayName, u.Email) {
-			return true
-		}
+	eachMatchingMember(r, g, in, func(m state.Member) bool {
 		if len(out.Members) == limit {
 			out.Next = out.Members[limit-1].User
 			return false
@@ -151,6 +148,27 @@ func (f *Feature) members(ctx context.Context, in *MemberQuery) (*Memberships, e
 		return true
 	})
 	return out, nil
+}
+
+// eachMatchingMember decodes only the members that a search finds, since it may have to look at all users.
+func eachMatchingMember(r fsm.Reader, g state.Group, in *MemberQuery, fn func(state.Member) bool) {
+	if in.Search == "" {
+		state.EachMember(r, g.ID, in.After, fn)
+		return
+	}
+
+	accounts := fsm.ReadAhead(r)
+	for _, name := range state.JIDs(r, g.ID) {
+		if name <= in.After {
+			continue
+		}
+		if u := user.GetListing(accounts, name); !operation.Matches(in.Search, name, u.DisplayName, u.Email) {
+			continue
+		}
+		if m, ok := state.MemberOf(r, g.ID, name); ok && !fn(m) {
+			return
+		}
+	}
 }
 
 // UserQuery is the input of usergroup.of.

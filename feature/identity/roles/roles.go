@@ -57,6 +57,17 @@ func (f *Feature) Role(name string) operation.Role {
 	return state.Get(f.router.State(), name)
 }
 
+// RoleHolders returns the users who were given a role, directly or through a group. It omits the administrators.
+func (f *Feature) RoleHolders() map[string]bool {
+	holders := map[string]bool{}
+	state.Each(f.router.State(), func(name string, _ operation.Role) bool {
+		holders[name] = true
+		return true
+	})
+	state.EachFromGroups(f.router.State(), func(name string, _ operation.Role) { holders[name] = true })
+	return holders
+}
+
 // EndSession ends a session of the web console on all nodes. It would have ended by itself at until.
 func (f *Feature) EndSession(ctx context.Context, session []byte, until time.Time) error {
 	return f.router.Propose(ctx, state.EndEntry(session, until))
@@ -100,7 +111,7 @@ func (f *Feature) set(ctx context.Context, in *rolesapi.Given) (*rolesapi.Given,
 
 func (f *Feature) list(context.Context, *operation.None) (*rolesapi.List, error) {
 	out, r := &rolesapi.List{Roles: []rolesapi.Given{}}, f.router.State()
-	user.Scan(r, "", "", func(u user.User) bool {
+	user.ScanListings(r, "", func(u user.Listing) bool {
 		if u.Admin {
 			out.Roles = append(out.Roles, rolesapi.Given{User: u.Name, Role: string(operation.Administrator)})
 		}

@@ -33,7 +33,9 @@ func (f *Feature) Operations() []operation.Operation {
 }
 
 // MayLogIn reports whether an account is enabled and not a bot's.
-func MayLogIn(r fsm.Reader, u user.User) bool { return u.Active() && bots.BotID(r, u.Name) == 0 }
+func MayLogIn(r fsm.Reader, u user.User) bool { return u.Active() && !isBot(r, u.Name) }
+
+func isBot(r fsm.Reader, name string) bool { return bots.BotID(r, name) != 0 }
 
 // Warning names the nodes that did not answer; "" if all did.
 func (c Census) Warning() string {
@@ -51,9 +53,10 @@ func (f *Feature) activity(ctx context.Context, in *activityapi.Query) (*activit
 	}
 
 	census, now := f.Census(ctx), time.Now().UTC()
-	users := map[string]history.Activity{}
-	user.Scan(r, "", "", func(u user.User) bool {
-		if MayLogIn(r, u) && (in.Group == "" || groups.Grants(r, listed[0].ID, u.Name)) {
+	users, ahead := make(map[string]history.Activity, user.Count(r)), fsm.ReadAhead(r)
+	user.ScanListings(r, "", func(u user.Listing) bool {
+		isSelected := in.Group == "" || groups.Grants(ahead, listed[0].ID, u.Name)
+		if isSelected && u.Active() && !isBot(ahead, u.Name) {
 			users[u.Name] = census.Users[u.Name]
 		}
 		return true
@@ -88,10 +91,17 @@ func listedGroups(r fsm.Reader, name string) ([]groups.Group, error) {
 }
 
 func countDays(users map[string]history.Activity, now time.Time) (days []activityapi.Day) {
+	var active []history.Activity
+	for _, a := range users { // order: counted
+		if a != (history.Activity{}) {
+			active = append(active, a)
+		}
+	}
+
 	for before := shownDays - 1; before >= 0; before-- {
 		at := now.AddDate(0, 0, -before)
 		day := activityapi.Day{Day: at.Format(time.DateOnly)}
-		for _, a := range users { // order: counted
+		for _, a := range active {
 			if a.On(at) {
 				day.Active++
 			}
@@ -102,7 +112,7 @@ func countDays(users map[string]history.Activity, now time.Time) (days []activit
 }
 
 func countGroup(r fsm.Reader, g groups.Group, users map[string]history.Activity, now time.Time) activityapi.Group {
-	line := activityapi.Group{Group: g.Name}
+	line, weekStart := activityapi.Group{Group: g.Name}, now.AddDate(0, 0, 1-weekDays)
 	groups.EachMember(r, g.ID, "", func(m groups.Member) bool {
 		a, counted := users[m.JID]
 		if !counted || m.Restricted {
@@ -113,7 +123,7 @@ func countGroup(r fsm.Reader, g groups.Group, users map[string]history.Activity,
 		if a.On(now) {
 			line.ActiveToday++
 		}
-		if a.Since(now.AddDate(0, 0, 1-weekDays)) {
+		if a.Since(weekStart) {
 			line.ActiveWeek++
 		}
 		if a == (history.Activity{}) {

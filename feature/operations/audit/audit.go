@@ -3,6 +3,7 @@ package audit
 
 import (
 	"context"
+	"slices"
 	"strings"
 	"time"
 
@@ -80,7 +81,7 @@ func (f *Feature) list(_ context.Context, q *Query) (*List, error) {
 	limit = min(limit, maxLimit)
 	names := cluster.NamesEver(f.router.State())
 	out := &List{Notes: []Note{}}
-	audit.ScanAll(f.router.State(), 0, func(n audit.Event) bool {
+	audit.ScanAll(f.router.State(), 0, filterOf(q.Text, since), func(n audit.Event) bool {
 		if n.Time.Before(since) {
 			return n.Number == 0 // a running operation can be older than the entries that follow
 		}
@@ -94,6 +95,16 @@ func (f *Feature) list(_ context.Context, q *Query) (*List, error) {
 		return true
 	})
 	return out, nil
+}
+
+// filterOf leaves out the words that outcome may supply. With a start time, the scan has to see each entry to end there.
+func filterOf(text string, since time.Time) audit.Filter {
+	if !since.IsZero() {
+		return audit.Filter{}
+	}
+
+	inOutcome := func(word string) bool { return strings.Contains("started interrupted: refused: done", word) }
+	return audit.Filter{Search: strings.Join(slices.DeleteFunc(strings.Fields(strings.ToLower(text)), inOutcome), " ")}
 }
 
 func outcome(n audit.Event) string {

@@ -20,7 +20,7 @@ type Shelf struct {
 	State   fsm.Reader
 	Propose func(ctx context.Context, entries ...*log.Entry) error
 	Kinds   []report.Kind
-	Make    func(ctx context.Context, kind string) (report.Report, error)
+	Make    func(ctx context.Context, kind string, rows int) (report.Report, error) // rows as for Preview
 }
 
 // Use gives the feature its shelf.
@@ -50,10 +50,15 @@ func (s *Shelf) allow(ctx context.Context, kind string) error {
 
 // New makes a report of how things are now; it is not kept.
 func (s *Shelf) New(ctx context.Context, kind string) (report.Report, error) {
+	return s.Preview(ctx, kind, 0)
+}
+
+// Preview is New, but may omit the rows after the given number, unless that is 0.
+func (s *Shelf) Preview(ctx context.Context, kind string, rows int) (report.Report, error) {
 	if err := s.allow(ctx, kind); err != nil {
 		return report.Report{}, err
 	}
-	return s.Make(ctx, kind)
+	return s.Make(ctx, kind, rows)
 }
 
 // Keep makes a report and keeps it on all nodes.

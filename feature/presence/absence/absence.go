@@ -274,13 +274,17 @@ func (s *stored) stop() {
 }
 
 func (f *Feature) reread(u jid.JID) {
+	f.refresh(u)
+	f.Changed(u)
+}
+
+func (f *Feature) refresh(u jid.JID) {
 	f.mu.Lock()
 	f.cached[u].stop()
 	delete(f.cached, u)
 	f.mu.Unlock()
 
 	f.load(u)
-	f.Changed(u)
 }
 
 // forgetAll empties the cache, and returns the users who had items.

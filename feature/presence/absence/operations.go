@@ -120,8 +120,10 @@ type Absent struct {
 
 func (f *Feature) list(ctx context.Context, _ *operation.None) (*Absences, error) {
 	var names []string
-	user.Scan(f.router.State(), "", "", func(u user.User) bool {
-		names = append(names, u.Name)
+	user.ScanListings(f.router.State(), "", func(u user.Listing) bool {
+		if s := f.load(jid.MustParse(u.Name)); s != nil && s.absence.Text != "" {
+			names = append(names, u.Name)
+		}
 		return true
 	})
 
@@ -163,6 +165,8 @@ func (f *Feature) set(ctx context.Context, in *Change) (*Shown, error) {
 	if err := f.router.Propose(ctx, f.choices.AbsenceEntry(f.router.State(), u, a)); err != nil {
 		return nil, err
 	}
+
+	f.refresh(u) // so that the list has the user at once
 	return shown(u, Notice{Text: a.Text, Until: a.Until, Deputy: a.Deputy.String()}), nil
 }
 

@@ -88,7 +88,7 @@ func (f *Feature) list(ctx context.Context, in *composedapi.People) (*composedap
 
 // present calls fn for all who are not offline, in order of address behind one, until it returns false.
 func (f *Feature) present(after string, fn func(composedapi.Person) bool) {
-	user.ScanWithDuties(f.router.State(), "", after, func(one user.User) bool {
+	user.ScanListingsWithDuties(f.router.State(), after, func(one user.Listing) bool {
 		u, err := jid.Parse(one.Name)
 		if err != nil || one.Name == after || !f.router.PresenceStore().Online(u) && !f.router.Soft().Online(u) {
 			return true

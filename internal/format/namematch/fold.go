@@ -21,6 +21,10 @@ var variants = map[rune]rune{
 
 // Fold removes case, accents and width, and turns katakana into hiragana and variant kanji into the usual ones.
 func Fold(text string) string {
+	if isASCII(text) {
+		return strings.ToLower(text)
+	}
+
 	return strings.Map(func(r rune) rune {
 		if r >= 'ァ' && r <= 'ヶ' {
 			return r - 'ァ' + 'ぁ'
@@ -32,8 +36,17 @@ func Fold(text string) string {
 	}, foldLetters(text))
 }
 
+func isASCII(text string) bool {
+	for i := range len(text) {
+		if text[i] >= utf8.RuneSelf {
+			return false
+		}
+	}
+	return true
+}
+
 func foldLetters(text string) string {
-	if !strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+	if isASCII(text) {
 		return strings.ToLower(text)
 	}
 	return undecomposed.Replace(strings.Map(func(r rune) rune {

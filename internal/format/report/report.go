@@ -36,6 +36,8 @@ type Report struct {
 	Moving  []string   `json:"moving,omitempty"` // columns that always change, and are not compared
 	Columns []string   `json:"columns"`
 	Rows    [][]string `json:"rows"`
+
+	Omitted int `json:"-"` // further rows, which a preview lacks
 }
 
 // Head is a kept report without its rows.

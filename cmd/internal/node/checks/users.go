@@ -6,6 +6,7 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/monitor/health"
 )
@@ -26,12 +27,17 @@ var (
 func Users(state fsm.Reader, usesLDAP func(domain string) bool) health.Check {
 	return health.Check{Name: "users", Run: func(ctx context.Context) ([]health.Result, error) {
 		var homeless, locked, shared []string
-		owners := map[string]string{}
-		user.Scan(state, "", "", func(u user.User) bool {
-			if a, ok := cluster.AssignmentOf(state, u.Name); !ok || a.Home == 0 {
+		owners, ahead := make(map[string]string, user.Count(state)), fsm.ReadAhead(state)
+		hasLDAP := map[string]bool{}
+		for _, domain := range config.Domains(state) {
+			hasLDAP[domain] = usesLDAP != nil && usesLDAP(domain)
+		}
+
+		user.ScanListings(state, "", func(u user.Listing) bool {
+			if a, ok := cluster.AssignmentOf(ahead, u.Name); !ok || a.Home == 0 {
 				homeless = append(homeless, u.Name)
 			}
-			if _, domain, _ := strings.Cut(u.Name, "@"); u.Active() && !u.HasPassword() && (usesLDAP == nil || !usesLDAP(domain)) {
+			if _, domain, _ := strings.Cut(u.Name, "@"); u.Active() && !u.HasPassword && !hasLDAP[domain] {
 				locked = append(locked, u.Name)
 			}
 			if address := strings.ToLower(u.Email); address != "" {

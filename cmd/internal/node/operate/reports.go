@@ -14,12 +14,12 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	roles "muster/feature/identity/roles/state"
 	"muster/feature/operations/activity"
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/report"
-	"muster/internal/jid"
 	"muster/internal/operation"
 )
 
@@ -37,12 +37,17 @@ var Kinds = []report.Kind{
 }
 
 // table is a report that is being made.
-type table struct{ report.Report }
+type table struct {
+	report.Report
+	wanted int // rows after which a long report may count the others in Omitted; 0: all
+}
 
 func (t *table) row(cells ...any) {
 	row := make([]string, len(cells))
 	for i, c := range cells {
 		switch c := c.(type) {
+		case string:
+			row[i] = c
 		case time.Time:
 			row[i] = c.UTC().Format(time.RFC3339)
 		case float64:
@@ -56,11 +61,11 @@ func (t *table) row(cells ...any) {
 
 func (t *table) head(keys int, columns ...string) { t.Keys, t.Columns = keys, columns }
 
-// Report makes a report of how things are now.
-func (o *Operator) Report(ctx context.Context, kind string) (report.Report, error) {
+// Report makes a report of how things are now. Unless rows is 0, it may omit the rows after that many.
+func (o *Operator) Report(ctx context.Context, kind string, rows int) (report.Report, error) {
 	makers := map[string]func(context.Context, *table) error{"overview": o.overviewReport, "nodes": o.nodesReport, "tables": o.tablesReport,
 		"settings": o.settingsReport, "usage": o.usageReport, "limits": o.limitsReport, "users": o.usersReport, "sessions": o.sessionsReport, "files": o.filesReport}
-	t := &table{report.Report{Kind: kind, Time: time.Now().UTC().Truncate(time.Second), Node: o.p.Name, By: operation.CallerOf(ctx).Name, Rows: [][]string{}}}
+	t := &table{report.Report{Kind: kind, Time: time.Now().UTC().Truncate(time.Second), Node: o.p.Name, By: operation.CallerOf(ctx).Name, Rows: [][]string{}}, rows}
 	do := makers[kind]
 	if do == nil {
 		return t.Report, fault.New(fault.NotFound, "report.make", kind, "there is no report of the type "+kind+"; see muster report --help")
@@ -176,12 +181,10 @@ func (o *Operator) limitsReport(ctx context.Context, t *table) error {
 	for _, s := range all.Sessions {
 		open[strings.SplitN(s.JID, "/", 2)[0]]++
 	}
-	user.Scan(o.p.State, "", "", func(u user.User) bool {
+	ahead := fsm.ReadAhead(o.p.State)
+	user.ScanListings(o.p.State, "", func(u user.Listing) bool {
 		tell(u.Name, "session.max_per_user", open[u.Name], sessions)
-		if contacts > 0 {
-			list := roster.OwnItems(o.p.State, jid.MustParse(u.Name))
-			tell(u.Name, "roster.max_contacts", len(list), contacts)
-		}
+		tell(u.Name, "roster.max_contacts", roster.CountOwn(ahead, u.Name), contacts)
 		return ctx.Err() == nil
 	})
 	return ctx.Err()
@@ -194,17 +197,23 @@ func (o *Operator) usersReport(ctx context.Context, t *table) error {
 	if o.p.Census != nil {
 		census = o.p.Census(ctx)
 	}
-	nodes := o.names()
+	nodes, ahead := o.names(), fsm.ReadAhead(o.p.State)
+	servingNode := cluster.Resolver(o.p.State, cluster.Nodes(o.p.State))
 	user.Scan(o.p.State, "", "", func(u user.User) bool {
-		a, _ := cluster.AssignmentOf(o.p.State, u.Name)
-		instead, role := "", string(roles.Get(o.p.State, u.Name))
-		if now, ok := cluster.EffectiveHome(o.p.State, u.Name); ok && now.Node != a.Home {
+		if t.wanted > 0 && len(t.Rows) == t.wanted {
+			t.Omitted = max(0, user.Count(o.p.State)-t.wanted)
+			return false
+		}
+
+		a, assigned := cluster.AssignmentOf(ahead, u.Name)
+		instead, role := "", string(roles.Get(ahead, u.Name))
+		if now, ok := servingNode(a); assigned && ok && now.Node != a.Home {
 			instead = nodes[now.Node]
 		}
 		if u.Admin {
 			role = string(operation.Administrator)
 		}
-		t.row(u.Name, u.DisplayName, u.Email, activity.MayLogIn(o.p.State, u), u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly), lastLogin(census, u.Name))
+		t.row(u.Name, u.DisplayName, u.Email, activity.MayLogIn(ahead, u), u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly), lastLogin(census, u.Name))
 		return ctx.Err() == nil
 	})
 	return ctx.Err()

@@ -16,7 +16,7 @@ func TestUsersReportShowsSuspension(t *testing.T) {
 	for _, status := range []user.DirectoryStatus{user.DirectoryDisabled, user.DirectoryMissing, user.DirectoryReplaced, user.DirectoryActive} {
 		u, _ := user.Get(w.Rig.M, name)
 		w.Rig.Must(user.DirectoryEntry(u, user.Directory{Status: status}))
-		r, err := w.Operator.Report(t.Context(), "users")
+		r, err := w.Operator.Report(t.Context(), "users", 0)
 		if err != nil || len(r.Rows) != 1 {
 			t.Fatal(r, err)
 		}

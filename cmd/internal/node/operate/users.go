@@ -13,6 +13,7 @@ import (
 	bots "muster/feature/identity/bots/state"
 	callmanager "muster/feature/identity/cucm/state"
 	peering "muster/feature/identity/peers/state"
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -25,7 +26,7 @@ import (
 
 func (o *Operator) listUsers(ctx context.Context, in *adminapi.ListUsers) (adminapi.UserPage, error) {
 	o.current(ctx)
-	names := o.names()
+	names, ahead := o.names(), fsm.ReadAhead(o.p.State)
 	page := adminapi.UserPage{Users: []adminapi.User{}}
 	user.Scan(o.p.State, in.Prefix, in.After, func(u user.User) bool {
 		if u.Name == in.After {
@@ -35,15 +36,15 @@ func (o *Operator) listUsers(ctx context.Context, in *adminapi.ListUsers) (admin
 			page.Next = page.Users[in.Limit-1].JID
 			return false
 		}
-		page.Users = append(page.Users, o.show(u, names))
+		page.Users = append(page.Users, o.show(ahead, u, names))
 		return true
 	})
 	return page, nil
 }
 
-func (o *Operator) show(u user.User, names map[uint32]string) adminapi.User {
-	a, _ := cluster.AssignmentOf(o.p.State, u.Name)
-	bot := bots.BotID(o.p.State, u.Name) != 0
+func (o *Operator) show(r fsm.Reader, u user.User, names map[uint32]string) adminapi.User {
+	a, _ := cluster.AssignmentOf(r, u.Name)
+	bot := bots.BotID(r, u.Name) != 0
 	return adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, EmailUnverified: u.Email != u.LoginEmail(), IM: u.IM, Presence: u.Presence, Admin: u.Admin, Suspended: u.Directory.Suspension(),
 		Created: u.Created, Bot: bot, Password: u.HasPassword() && !bot, Directory: !u.HasPassword() && o.inDirectory(u.Name),
 		Attached: u.Directory.Attached, Home: names[a.Home], Backup: names[a.Backup]}
@@ -105,7 +106,7 @@ func (o *Operator) showUser(ctx context.Context, in *adminapi.ByUser) (adminapi.
 		return adminapi.User{}, err
 	}
 	names := o.names()
-	out := o.show(u, names)
+	out := o.show(o.p.State, u, names)
 	for _, r := range o.p.Presence.Rows(jid.MustParse(u.Name)) {
 		out.Sessions = append(out.Sessions, session(r, names))
 	}

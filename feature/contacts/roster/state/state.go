@@ -172,6 +172,13 @@ func OwnItems(r fsm.Reader, user jid.JID) []Item {
 	return collect(r, user, func(i *Item) bool { return !i.Hidden })
 }
 
+// CountOwn returns the number of OwnItems of a bare JID.
+func CountOwn(r fsm.Reader, bare string) int {
+	var row rosterpb.RosterRow
+	fsm.Load(r, rosterTable, []byte(bare), &row)
+	return int(row.Contacts)
+}
+
 // Pending returns the items that hold an unanswered request, hidden ones
 // included. It is quick if there are none.
 func Pending(r fsm.Reader, user jid.JID) []Item {
