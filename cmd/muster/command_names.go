@@ -44,16 +44,6 @@ func commandWords(operation string) (group, verb string) {
 	return cmp.Or(renamed["muster "+group], group), cmp.Or(renamed["muster "+group+" "+verb], verb)
 }
 
-// declaredGroup returns the name under which a top-level command is declared.
-func declaredGroup(name string) string {
-	for path, shown := range renamed {
-		if words := strings.Fields(path); len(words) == 2 && shown == name {
-			return words[1]
-		}
-	}
-	return name
-}
-
 // hideAliases removes the aliases below a node, because kong prints them. Call it after parsing.
 func hideAliases(node *kong.Node) {
 	node.Aliases = nil

@@ -19,6 +19,7 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	_ "muster/cmd/internal/lategc" // for a faster start
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"

@@ -23,7 +23,7 @@ import (
 // generatedCommands returns the operations whose commands come from their declarations.
 func generatedCommands() []operation.Operation {
 	own := slices.DeleteFunc(new(operate.Operator).Operations(), func(o operation.Operation) bool { return !o.Command })
-	return slices.Concat(own, modules.Operations(modules.Features(version)))
+	return slices.Concat(own, modules.DeclaredOperations())
 }
 
 // addOperations gives each declared operation a command: "room.create" is

@@ -15,11 +15,14 @@ import (
 	"muster/monitor/health"
 )
 
-// Building the grammar of all commands takes most of a command's CPU time. A command line is therefore parsed with its
-// own group first. Help, errors and aliases of groups come from the whole grammar.
+// Building the grammar of all commands takes most of a command's CPU time. A command line is therefore parsed first with
+// the groups that it can reach. Help, errors and aliases of groups come from the whole grammar.
 
-// needAllGroups are the commands that list or lead to the commands of other groups.
-var needAllGroups = strings.Fields("complete help man secret status test")
+// needAllGroups are the commands that list or lead to the commands of all groups.
+var needAllGroups = strings.Fields("help man secret")
+
+// gateways are the commands that lead to those of the group that is named next.
+var gateways = strings.Fields("complete status test")
 
 // parse returns the selected command. If there is none, it has printed help or an error, and returns the exit code.
 func parse(args []string, operations []operation.Operation, out, errs io.Writer) (*cli, *kong.Context, int) {
@@ -52,11 +55,7 @@ func parse(args []string, operations []operation.Operation, out, errs io.Writer)
 
 // newParser returns the parser of all commands. It calls exit after printing help or the release.
 func newParser(c *cli, operations []operation.Operation, out, errs io.Writer, exit func(int)) (*kong.Kong, error) {
-	gather := kong.PostBuild(func(k *kong.Kong) error {
-		gatherVerbs(k.Model.Node)
-		return nil
-	})
-	return buildParser(c, operations, kong.Writers(out, errs), kong.Exit(exit), gather)
+	return buildParser(c, operations, kong.Writers(out, errs), kong.Exit(exit))
 }
 
 func buildParser(c *cli, operations []operation.Operation, more ...kong.Option) (*kong.Kong, error) {
@@ -66,6 +65,7 @@ func buildParser(c *cli, operations []operation.Operation, more ...kong.Option) 
 		kong.ConfigureHelp(kong.HelpOptions{Compact: true}), kong.Help(printHelp),
 		kong.PostBuild(func(k *kong.Kong) error {
 			nameCommands(k.Model.Node, "muster")
+			gatherVerbs(k.Model.Node)
 			return nil
 		}),
 	}
@@ -76,14 +76,14 @@ func buildParser(c *cli, operations []operation.Operation, more ...kong.Option) 
 
 // parseInGroup prints nothing. It returns nil unless args are a valid command of one group.
 func parseInGroup(args []string, operations []operation.Operation) (*cli, *kong.Context) {
-	group := firstCommand(args)
-	if group == "" || slices.Contains(needAllGroups, group) {
+	stem := groupStem(args)
+	if stem == "" || slices.Contains(needAllGroups, stem) {
 		return nil, nil
 	}
 
 	c := new(cli)
 	exited := false
-	parser, err := newGroupParser(c, group, operations, func(int) { exited = true })
+	parser, err := newGroupParser(c, stem, operations, func(int) { exited = true })
 	if err != nil {
 		return nil, nil
 	}
@@ -95,17 +95,37 @@ func parseInGroup(args []string, operations []operation.Operation) (*cli, *kong.
 	return c, cmd
 }
 
-// newGroupParser returns a silent parser of the global flags and one top-level command.
-func newGroupParser(c *cli, group string, operations []operation.Operation, exit func(int)) (*kong.Kong, error) {
-	group = declaredGroup(group)
+// groupStem returns the name of the group that a command line reaches, or its start if that is being completed.
+func groupStem(args []string) string {
+	stem := firstCommand(args)
+	for slices.Contains(gateways, stem) {
+		args = args[slices.Index(args, stem)+1:]
+		next := firstCommand(args)
+		if next == "" && stem != "complete" && !slices.Contains(args, "") {
+			return stem // it has no further word, as in muster status --json
+		}
+		stem = next
+	}
+	return stem
+}
+
+// newGroupParser returns a silent parser of the global flags, the groups that stem can stand for, and the commands
+// that lead to them.
+func newGroupParser(c *cli, stem string, operations []operation.Operation, exit func(int)) (*kong.Kong, error) {
+	isReached := func(declared string) bool {
+		name, _ := commandWords(declared)
+		leadsOn := slices.Contains(gateways, name) || name == "secret" || name == "integration" // which has muster status ldap
+		return leadsOn || strings.HasPrefix(name, stem) || strings.HasPrefix(stem, name)
+	}
+
 	var others []string
 	for f := range reflect.TypeFor[cli]().Fields() {
-		if _, isCommand := f.Tag.Lookup("cmd"); isCommand && commandName(f) != group {
+		if _, isCommand := f.Tag.Lookup("cmd"); isCommand && !isReached(commandName(f)) {
 			others = append(others, f.Name)
 		}
 	}
 
-	own := slices.DeleteFunc(slices.Clone(operations), func(o operation.Operation) bool { return !strings.HasPrefix(o.Name, group+".") })
+	own := slices.DeleteFunc(slices.Clone(operations), func(o operation.Operation) bool { return !isReached(o.Name) })
 	ignored := kong.IgnoreFields(`^cli\.(` + strings.Join(others, "|") + `)$`)
 	return buildParser(c, own, ignored, kong.Writers(io.Discard, io.Discard), kong.Exit(exit))
 }

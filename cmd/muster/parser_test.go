@@ -35,7 +35,7 @@ func TestGroupParserAgreesWithTheWholeGrammar(t *testing.T) {
 	}
 
 	for _, want := range whole.Model.Children {
-		if slices.Contains(needAllGroups, want.Name) {
+		if slices.Contains(needAllGroups, want.Name) || slices.Contains(gateways, want.Name) {
 			continue
 		}
 
@@ -44,12 +44,34 @@ func TestGroupParserAgreesWithTheWholeGrammar(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		var got []string
-		for _, group := range parser.Model.Children {
-			got = append(got, grammarOf(group)...)
-		}
+		got := grammarOf(childNamed(parser.Model.Node, want.Name))
 		if !slices.Equal(got, grammarOf(want)) {
 			t.Errorf("%s alone:\n%s\nin the whole grammar:\n%s", want.Name, strings.Join(got, "\n"), strings.Join(grammarOf(want), "\n"))
+		}
+	}
+}
+
+func TestCompletionsAgreeWithTheWholeGrammar(t *testing.T) {
+	operations := generatedCommands()
+	whole, err := newParser(new(cli), operations, io.Discard, io.Discard, func(int) {})
+	if err != nil {
+		t.Fatal(err)
+	}
+
+	lines := [][]string{{""}, {"-"}, {"status", ""}, {"status", "--"}, {"secret", "set", "l"}, {"alarms", ""}, {"-d", "user", "ro"}}
+	for _, group := range whole.Model.Children {
+		name := group.Name
+		lines = append(lines, []string{name[:2]}, []string{name}, []string{name, ""},
+			[]string{"status", name[:1]}, []string{"test", name}, []string{"status", name, "--"})
+	}
+
+	for _, words := range lines {
+		_, cmd := parseInGroup(append([]string{"complete", "--"}, words...), operations)
+		if cmd == nil {
+			continue // the whole grammar is used
+		}
+		if got, want := completions(cmd.Model.Node, words), completions(whole.Model.Node, words); !slices.Equal(got, want) {
+			t.Errorf("%q is completed with %q, want %q", words, got, want)
 		}
 	}
 }
@@ -66,7 +88,10 @@ func TestOnlyValidCommandsAreParsedInTheirGroup(t *testing.T) {
 		"user list --help":         "",
 		"user lost":                "",
 		"--version user list":      "",
-		"status":                   "",
+		"status":                   "status cluster",
+		"status ldap":              "status ldap",
+		"test cucm":                "test cucm",
+		"secret set ldap":          "",
 		"":                         "",
 	} {
 		got := ""

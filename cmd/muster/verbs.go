@@ -29,7 +29,7 @@ var procedures = strings.Fields("certs ha move replication scheme time upgrade w
 // fixedArgument is the variable of a command's tag that holds the first field of its operation's input.
 const fixedArgument = "fixed_argument"
 
-// gatherVerbs fills muster test, status and secret.
+// gatherVerbs fills muster test, status and secret with the commands of the groups that root has.
 func gatherVerbs(root *kong.Node) {
 	moved := map[*kong.Node][]*kong.Node{} // declared command → the paths that replace it in the help
 	for _, verb := range []string{"test", "status"} {
@@ -59,7 +59,9 @@ func gatherVerbs(root *kong.Node) {
 func addStatusPaths(root *kong.Node) {
 	status := childNamed(root, "status")
 	for _, name := range []string{"alarm", "backup"} {
-		addPath(status, name, childNamed(childNamed(root, name), "list"), "")
+		if list := childNamed(childNamed(root, name), "list"); list != nil {
+			addPath(status, name, list, "")
+		}
 	}
 	addPath(status, "ldap", commandOf(root, "integration.status"), "ldap").Help = "Show the state, last success and last error of each LDAP server, on every node."
 }
@@ -70,10 +72,10 @@ func addSecretPaths(root *kong.Node, moved map[*kong.Node][]*kong.Node) {
 		s := secrets[key]
 		set, remove := s.Operations()
 		for verb, operation := range map[string]string{"Set": set, "Delete": remove} {
-			if operation == "" {
+			declared := commandOf(root, operation)
+			if declared == nil {
 				continue
 			}
-			declared := commandOf(root, operation)
 			path := addPath(childNamed(childNamed(root, "secret"), strings.ToLower(verb)), strings.ReplaceAll(key, "_", "-"), declared, s.Of)
 			path.Aliases, path.Help = []string{key}, verb+" the "+s.About+"."
 			moved[declared] = append(moved[declared], path)
@@ -115,8 +117,11 @@ func commandLine(n *kong.Node) string {
 	return commandLine(n.Parent) + " " + n.Name
 }
 
-// childNamed returns the subcommand with a name; nil if there is none.
+// childNamed returns the subcommand with a name; nil if there is none, or no parent.
 func childNamed(parent *kong.Node, name string) *kong.Node {
+	if parent == nil {
+		return nil
+	}
 	for _, child := range parent.Children {
 		if child.Name == name {
 			return child

@@ -106,6 +106,17 @@ import (
 // server, the command line and the tests have. Screens run in this order.
 // release is the software's, which clients may ask for.
 func Features(release string) []router.Feature {
+	features, _ := assemble(release)
+	return features
+}
+
+// DeclaredOperations is Operations of Features, for callers that run none of them.
+func DeclaredOperations() []operation.Operation {
+	_, operations := assemble("")
+	return operations
+}
+
+func assemble(release string) ([]router.Feature, []operation.Operation) {
 	marks, pictures := bookmarks.New(), avatar.New()
 	people, staff := search.New(), roles.New()
 	cards := vcard.New(pictures, people)
@@ -262,11 +273,12 @@ func Features(release string) []router.Feature {
 		}
 	}
 	accounts.UseData(all)
-	admin := commands.New(staff.ClientRole, Operations(all)...).Personal(meetings.On, meetings.Personal()...).Personal(deskPhones.CallControlEnabled, deskPhones.Personal()...)
+	operations := Operations(all)
+	admin := commands.New(staff.ClientRole, operations...).Personal(meetings.On, meetings.Personal()...).Personal(deskPhones.CallControlEnabled, deskPhones.Personal()...)
 	admin.Personal(meetingLinks.Configured, meetingLinks.Personal()...).Personal(meetingLinks.IssuesTokens, meetingLinks.TokenCommands()...)
 	admin.Personal(webhooks.OwnersAllowed, webhooks.Personal()...)
 	admin.Personal(onCall.InUse, onCall.Personal()...)
-	return append(all, admin, disco.New(admin, nodes.ServiceTree()).Account(waiting, nodes)) // last: they show what the others can do
+	return append(all, admin, disco.New(admin, nodes.ServiceTree()).Account(waiting, nodes)), operations // last: they show what the others can do
 }
 
 // Operations returns what features declare that administrators can do, in order of name.

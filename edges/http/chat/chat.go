@@ -97,7 +97,7 @@ type page struct {
 func (c *Chat) page(w nethttp.ResponseWriter, r *nethttp.Request) {
 	nodes := c.nodes()
 	socket, _, _ := config.Effective(c.o.State, "web.address", 0)
-	p := page{Files: Root + version, Release: c.o.Release, Domains: strings.Join(config.Domains(c.o.State), " "),
+	p := page{Files: Root + version(), Release: c.o.Release, Domains: strings.Join(config.Domains(c.o.State), " "),
 		Nodes: strings.Join(nodes, " "), Socket: socket, Preview: setPreview.Get(c.o.State, 0), SSO: c.o.SSO != nil && c.o.SSO()}
 	if c.o.PeerDomains != nil {
 		p.Peers = strings.Join(c.o.PeerDomains(), " ")

@@ -141,14 +141,14 @@ func TestFiles(t *testing.T) {
 	if got := serve(t, r, "/chat/0123456789ab/app.js", nil); got.StatusCode != nethttp.StatusOK || got.Header.Get("Cache-Control") != "no-cache" {
 		t.Errorf("another version's file: %d %v", got.StatusCode, got.Header)
 	}
-	if got := serve(t, r, "/chat/"+version+"/..%2fpage.html", nil); got.StatusCode != nethttp.StatusNotFound {
+	if got := serve(t, r, "/chat/"+version()+"/..%2fpage.html", nil); got.StatusCode != nethttp.StatusNotFound {
 		t.Errorf("a file that is none: %d", got.StatusCode)
 	}
 }
 
 // TestWorker: the script that keeps the page may look after all of it, and load from its own node alone.
 func TestWorker(t *testing.T) {
-	head := serve(t, rig(t), "/chat/"+version+"/"+worker, nil).Header
+	head := serve(t, rig(t), "/chat/"+version()+"/"+worker, nil).Header
 	if head.Get("Service-Worker-Allowed") != Root || head.Get("Content-Security-Policy") != "default-src 'none'; connect-src 'self'" {
 		t.Errorf("the worker is served with %v", head)
 	}

@@ -7,7 +7,7 @@ import (
 
 func TestEmojiList(t *testing.T) {
 	var groups [][][3]string
-	if err := json.Unmarshal([]byte(body(t, serve(t, rig(t), Root+version+"/"+emojiFile, nil))), &groups); err != nil {
+	if err := json.Unmarshal([]byte(body(t, serve(t, rig(t), Root+version()+"/"+emojiFile, nil))), &groups); err != nil {
 		t.Fatal(err)
 	}
 	names := map[string]string{}

@@ -37,8 +37,14 @@ type file struct {
 	packed func() []byte // with gzip, made when somebody first asks
 }
 
+// loaded is made on first use, because the CLI links this package too.
+var loaded = sync.OnceValues(load)
+
 // version names the contents of all files, so that browsers may keep them for ever and scripts find each other beside them.
-var files, version = load()
+func version() string {
+	_, version := loaded()
+	return version
+}
 
 func load() (map[string]file, string) {
 	out, sum := map[string]file{}, sha256.New()
@@ -103,6 +109,7 @@ func pack(b []byte) []byte {
 
 // serveFile also answers for a version that is gone: a page that is open while its node is upgraded may ask for one.
 func serveFile(w nethttp.ResponseWriter, r *nethttp.Request) {
+	files, _ := loaded()
 	f, ok := files[r.PathValue("file")]
 	if table := generated[r.PathValue("file")]; table != nil {
 		f, ok = table(), true
@@ -115,7 +122,7 @@ func serveFile(w nethttp.ResponseWriter, r *nethttp.Request) {
 	head := w.Header()
 	head.Set("Content-Type", f.kind)
 	head.Set("Cache-Control", "no-cache")
-	if r.PathValue("version") == version {
+	if r.PathValue("version") == version() {
 		head.Set("Cache-Control", "public, max-age=31536000, immutable")
 	}
 	if r.PathValue("file") == worker {

@@ -17,5 +17,5 @@ func (c *Chat) serveVersion(w nethttp.ResponseWriter, _ *nethttp.Request) {
 
 	w.Header().Set("Content-Type", "application/json")
 	w.Header().Set("Cache-Control", "no-store")
-	_ = json.NewEncoder(w).Encode(map[string]any{"files": Root + version + "/", "upgrading": upgrading}) // the page asks again
+	_ = json.NewEncoder(w).Encode(map[string]any{"files": Root + version() + "/", "upgrading": upgrading}) // the page asks again
 }

@@ -18,7 +18,7 @@ func TestVersionWaitsForAllNodes(t *testing.T) {
 		w := httptest.NewRecorder()
 		upgraded.serveVersion(w, nil)
 
-		want := fmt.Sprintf(`{"files":"/chat/%s/","upgrading":%t}`+"\n", version, upgrading)
+		want := fmt.Sprintf(`{"files":"/chat/%s/","upgrading":%t}`+"\n", version(), upgrading)
 		if got := w.Body.String(); got != want {
 			t.Errorf("with a node of release %s: got %s, want %s", release, got, want)
 		}

@@ -48,10 +48,10 @@ func checkGroupNumbers(text string) error {
 	return err
 }
 
-var digitLists = regexp.MustCompile(`^\s*(\d{1,15}(\s+|$)){0,64}$`)
+var digitLists = regexp.MustCompile(`^\s*(\d{1,15}(\s+|$))*$`)
 
 func checkDigits(text string) error {
-	if !digitLists.MatchString(text) {
+	if !digitLists.MatchString(text) || len(strings.Fields(text)) > 64 {
 		return errors.New("must be a list of at most 64 numbers that consist of digits")
 	}
 	return nil
