@@ -170,6 +170,10 @@ bench-peering: ## First sync of 75,000 users between two clusters, a new user's 
 bench-groups: build ## First and unchanged LDAP group synchronization with slapd (installs it): SIZES='7500 75000' as USERS or USERS:GROUPS:LARGE, PORTS=
 	python3 -B testdata/interop/groups_bench.py $(if $(filter-out 0,$(PORTS)),--ports $(PORTS)) $(or $(SIZES),7500 75000)
 
+bench-site: build ## CPU time of every operation and console page at 7,500 and 75,000 users (installs slapd): SCALES=0.1,1, PORTS=, ARGS=
+	$(PACKAGES) slapd
+	bin/musterbench site --ports $(PORTS) $(if $(SCALES),--scales $(SCALES)) $(ARGS)
+
 bench-sip-federation: ## Memory and takeover time of 130,000 federated SIP subscriptions on a node
 	$(GO) test -vet=off -run '^$$' -bench SIPFederation -benchtime 1x -timeout 30m ./cmd/internal/scenarios -sip-subscriptions 130000
 

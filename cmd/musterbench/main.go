@@ -45,6 +45,7 @@ type cli struct {
 	Report    reportCommand    `cmd:"" help:"Make one table of the medians of many results."`
 
 	Scale       scaleCommand       `cmd:"" help:"Test failover, fallback and a rolling restart on a local cluster with all users online."`
+	Site        siteCommand        `cmd:"" help:"Fill a node with the data of a large site at two sizes, and measure the CPU time of every operation and console page."`
 	ScaleWorker scaleWorkerCommand `cmd:"" hidden:"" help:"Hold idle clients as a child process of scale."`
 }
 

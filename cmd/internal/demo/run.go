@@ -32,6 +32,8 @@ type Runner struct {
 	Release string    // as the nodes introduce themselves
 	Out     io.Writer // what happens, for people
 
+	Up chan struct{} // closed when the cluster is ready; may be nil
+
 	cluster  *Cluster // nil while this run has none to stop
 	exits    chan exit
 	children sync.Map // IDs of the processes that this run has started and that have not ended
@@ -95,6 +97,9 @@ func (r *Runner) serve(ctx context.Context) error {
 	r.describe()
 	if r.Plan.People && !r.cluster.People {
 		r.say("\n%s contains a cluster without simulated users; for a new one with them, add --clean (make run DEMO=1 CLEAN=1)", r.Plan.Dir)
+	}
+	if r.Up != nil {
+		close(r.Up)
 	}
 	r.watch(ctx)
 	return nil
