@@ -137,7 +137,7 @@ func (f *Feature) start(r softphone.Request) {
 	}
 	if refusal != nil {
 		c.Node = f.r.Node()
-		c.AwaitRecord(f.running, refusalWait)
+		c.AwaitRecord(f.running, recordWait)
 		f.tellEnded(c, *refusal, false)
 	}
 }

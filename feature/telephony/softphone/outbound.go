@@ -138,9 +138,14 @@ func (f *Feature) TransferFailed(c softphone.Call, why softphone.Reason) {
 func (f *Feature) End(c softphone.Call, why softphone.Reason, byClient bool) {
 	switch why {
 	case softphone.Transferred:
-		f.recordParty(c, transferCompleted)
+		c.Recorded = f.recordParty(c, transferCompleted)
 	case softphone.TransferUnconfirmed:
-		f.recordParty(c, transferUnconfirmed)
+		c.Recorded = f.recordParty(c, transferUnconfirmed)
+	}
+
+	// The stanzas that end the call cause its closing record, which belongs after those of its parties.
+	if c.Recorded != nil {
+		f.toClients.add(c.User, func() { c.AwaitRecord(f.running, recordWait) })
 	}
 
 	f.count.ended(c, why)

@@ -136,7 +136,7 @@ func (f *Feature) Ring(called string, from softphone.Caller, diversions []softph
 	p, refusal := f.authorize(u)
 	if other, walled := f.walled(u, from.Identities...); refusal == nil && walled {
 		c.Recorded = f.recordStopped(u, other, u)
-		c.AwaitRecord(f.running, refusalWait)
+		c.AwaitRecord(f.running, recordWait)
 		refusal = &softphone.NotAllowed
 	}
 	if refusal != nil {

@@ -22,7 +22,7 @@ import (
 const (
 	recordPrefix = "softphone-record/"
 
-	refusalWait = time.Second // for which the refusal of a call waits for its record
+	recordWait = time.Second // for which the refusal or the end of a call waits for its record
 )
 
 // pendingRecord is the content of such a row.
