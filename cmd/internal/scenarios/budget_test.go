@@ -35,9 +35,26 @@ type costs map[string]float64
 
 // TestResumptionBudget counts the work of a web chat login, and of a resumption after a crash. The latter includes its
 // share of the failover: the failed node's rooms, and the sessions that only lose their home node.
+//
+// Each resumption comes with 1.7 attachments, because two thirds as many sessions only lose their home. Its scans are:
+//
+//	3.3  message.Missed: skipOldCopies and due read the user's archive, which is how they learn that it has nothing new
+//	3.3  presence.bound and pubsub.greet read the roster, because a contact's presence or PEP item may have changed
+//	2.0  pubsub.missedChanges, only while the node has run for less than Router.LongestAbsence
+//	1.7  pubsub.greetSubscriber finds the user's subscriptions at publish-subscribe services
+//	1.5  push.replayJoined reads the push registrations, once for each new actor
+//	1.2  rooms.begin reads the last message and the groups of a room that has moved, and the lost sessions
+//	9.4  jobs and changes of the topology, which cost the same for any number of clients
+//
+// Its RPCs are:
+//
+//	5.0  rooms.back, for each room and attachment: only the room knows which presence the session has missed
+//	2.2  rooms.wake, .report, .here and .copy, for the rooms that have moved or lost their backup node
+//	1.8  session.fetch and .copy read the presence view from its keeper, and give it a new one
+//	0.2  jobs
 func TestResumptionBudget(t *testing.T) {
-	login := costs{"log entries": 6, "session records": 3.5, "RPCs": 20, "scans": 48, "stanzas": 54}
-	resumption := costs{"log entries": 3.2, "session records": 1, "RPCs": 13, "scans": 39, "stanzas": 7}
+	login := costs{"log entries": 6, "session records": 3.5, "RPCs": 20, "scans": 37, "stanzas": 54}
+	resumption := costs{"log entries": 3.2, "session records": 1, "RPCs": 11, "scans": 27.5, "stanzas": 7}
 
 	for _, readers := range []int{0, 1000} {
 		t.Run(fmt.Sprint(readers, " readers"), func(t *testing.T) {

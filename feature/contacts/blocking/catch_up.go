@@ -38,7 +38,11 @@ func catchUp(c *router.Ctx) {
 	if fetched == "" || c.Session.HandedOver() {
 		return
 	}
-	list := state.List(c.State(), c.User())
+
+	var list []jid.JID
+	if state.Any(c.State(), c.User()) {
+		list = state.List(c.State(), c.User())
+	}
 	if fetched == checksum(list) {
 		return
 	}

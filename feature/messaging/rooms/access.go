@@ -168,9 +168,26 @@ func (f *Feature) isRemote(who jid.JID) bool {
 	return to.Class != router.LocalJID && to.Class != router.ServiceJID && to.Transport != router.PeerTransport && f.components.Component(who.Domain) == ""
 }
 
+// groupCache holds a room's groups as of one index of the control log.
+type groupCache struct {
+	index uint64
+	ids   []string
+}
+
+// storedPerson is state.PersonOf. It reads the room's groups once for all occupants, as when the room begins on a node.
+func (r *room) storedPerson(c *router.Ctx, who jid.JID) state.Person {
+	control := c.State()
+	return state.PersonWith(control, r.jid, who, func() []string {
+		if index := control.Index(); index != r.groups.index { // before the scan, so that the groups are never older
+			r.groups = groupCache{index, state.GroupsOf(control, r.jid)}
+		}
+		return r.groups.ids
+	})
+}
+
 // person returns a user's effective affiliation.
 func (r *room) person(c *router.Ctx, who jid.JID) state.Person {
-	p := state.PersonOf(c.State(), r.jid, who)
+	p := r.storedPerson(c, who)
 	if who.Bare() == r.founder && !r.row || p.Affiliation != state.Owner && !r.isConversation() && isAdmin(c, who) {
 		p.JID, p.Affiliation = who.Bare().String(), state.Owner
 	}
@@ -182,7 +199,7 @@ func (r *room) personal(c *router.Ctx, who jid.JID) state.Affiliation {
 	if who.Bare() == r.founder && !r.row {
 		return state.Owner
 	}
-	if p := state.PersonOf(c.State(), r.jid, who); p.JID == who.Bare().String() {
+	if p := r.storedPerson(c, who); p.JID == who.Bare().String() {
 		return p.Affiliation
 	}
 	return state.None
