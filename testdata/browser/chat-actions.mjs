@@ -602,7 +602,10 @@ try {
     await second.fill("#pass", ann.password);
     await second.submit("enter");
     await second.has(".say", "Before the break");
+    const asksBeforeClosing = () => phone.page.evaluate(() => !window.dispatchEvent(new Event("beforeunload", { cancelable: true })));
+    await eventually(async () => assert.equal(await asksBeforeClosing(), false));
     await second.fill("#text", "An unsent draft");
+    assert.equal(await asksBeforeClosing(), true, "the draft would end with the tab");
 
     await second.has(".idle-warning");
     await second.press("stay-active");

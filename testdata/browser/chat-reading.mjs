@@ -13,6 +13,7 @@ const [ann, ben, carla] = ["Ann", "Ben", "Carla"].map(createUser);
 const peer = await colleague(carla), ward = await peer.createRoom("Ward"), lab = await peer.createRoom("Lab");
 const { browser } = await browse(complain);
 const tab = await device(browser, ann, { stay: false, complain }), { page } = tab;
+page.on("dialog", (dialog) => dialog.accept()); // a reload with a draft
 
 /** @type {(name: string, run: () => Promise<void>) => Promise<void>} */
 async function step(name, run) {

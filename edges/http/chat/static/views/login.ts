@@ -137,7 +137,11 @@ export async function logOut(reason?: string): Promise<void> {
   if (singleSignOn) await ssoLogOut().catch(() => { loginPrompt.value = { problem: tr`The single sign-on session could not be ended. Close the browser to log out.` }; });
 }
 
-const wouldLoseData = (s: Session) => s.calls.live.some((call) => call.since) || s.calls.group.active || s.uploads.all.size || actionPending() || (!s.stay && s.talks.unsent);
+function wouldLoseData(s: Session): boolean {
+  const inCall = s.calls.live.some((call) => call.since) || s.calls.group.active;
+  const textEndsWithTab = !s.stay && s.talks.unsent + s.talks.drafts > 0;
+  return inCall || s.uploads.all.size > 0 || actionPending() || textEndsWithTab;
+}
 
 /** Reloads the page without the browser's question. Drafts and unsent messages are stored. */
 export function reloadPage(): void {
