@@ -3,12 +3,7 @@ package archive
 import (
 	"slices"
 	"strconv"
-	"strings"
 	"time"
-	"unicode"
-	"unicode/utf8"
-
-	"golang.org/x/text/unicode/norm"
 
 	message "muster/feature/messaging/message/state"
 	"muster/internal/jid"
@@ -185,21 +180,6 @@ func (req *request) setText(value string) *stanza.Error {
 	req.Words = words
 	req.must(has)
 	return nil
-}
-
-// plain is a text without case and accents.
-func plain(text string) string {
-	for i := range len(text) {
-		if text[i] >= utf8.RuneSelf {
-			return strings.ToLower(strings.Map(func(r rune) rune {
-				if unicode.Is(unicode.M, r) {
-					return -1
-				}
-				return r
-			}, norm.NFKD.String(text)))
-		}
-	}
-	return strings.ToLower(text)
 }
 
 // precision is that of the times that clients see: a message belongs to a range

@@ -5,6 +5,11 @@ import (
 	"net/url"
 	"slices"
 	"strings"
+	"unicode"
+	"unicode/utf8"
+
+	"golang.org/x/text/cases"
+	"golang.org/x/text/unicode/norm"
 
 	"muster/router/stanza"
 )
@@ -21,6 +26,22 @@ func TextMatcher(search string) (words []string, has func(*stanza.Packet) bool) 
 		text := plain(searchText(p))
 		return !slices.ContainsFunc(words, func(w string) bool { return !strings.Contains(text, w) })
 	}
+}
+
+// plain returns a text without case, accents and invisible characters. The search index must preserve each of its
+// steps (gramindex.Query.Contains).
+func plain(text string) string {
+	if strings.ContainsFunc(text, func(r rune) bool { return r >= utf8.RuneSelf }) {
+		text = cases.Fold().String(strings.Map(dropIgnored, norm.NFKD.String(text)))
+	}
+	return strings.ToLower(text) // also after folding, which swaps the cases of Cherokee
+}
+
+func dropIgnored(r rune) rune {
+	if unicode.In(r, unicode.M, unicode.Cf) {
+		return -1
+	}
+	return r
 }
 
 // searchText returns the text that a full-text search covers: a message's body, and the URL and name of its file.

@@ -36,3 +36,25 @@ func TestSearchFindsFileNames(t *testing.T) {
 		})
 	}
 }
+
+func TestSearchIgnoresCaseAndInvisibleCharacters(t *testing.T) {
+	for _, c := range []struct{ body, words string }{
+		{"Straßenbahn", "STRASSENBAHN"},
+		{"GRÜSSE", "grüße"},
+		{"ΟΔΥΣΣΕΥΣ", "Οδυσσεύς"},
+		{"κόσμος", "ΚΟΣΜΟΣ"},
+		{"ᾠδή", "ωδη"},
+		{"İstanbul", "istanbul"},
+		{"ᏣᎳᎩ", "ꮳꮃꭹ"},
+		{"Ver\u00adtrags\u200bwerk", "vertragswerk"},
+	} {
+		var req request
+		if refusal := req.setText(c.words); refusal != nil {
+			t.Fatal(refusal)
+		}
+
+		if !req.Match(&message.Message{XML: []byte("<message><body>" + c.body + "</body></message>")}) {
+			t.Errorf("%q does not find %q", c.words, c.body)
+		}
+	}
+}
