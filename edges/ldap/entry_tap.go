@@ -15,6 +15,7 @@ import (
 
 const (
 	readBuffer = 64 << 10              // bytes
+	burstBytes = 256 << 10             // more than most pages have
 	burstPause = 10 * time.Millisecond // in which a server sends about one page
 )
 
@@ -36,12 +37,23 @@ func (c *burstConn) Read(p []byte) (int, error) {
 		return c.in.Read(p)
 	}
 	if c.pauses.Load() && !c.full {
-		time.Sleep(burstPause)
+		if err := c.pause(); err != nil {
+			return 0, err
+		}
 	}
 
 	n, err := c.in.Read(p)
 	c.full = n+c.in.Buffered() >= readBuffer
 	return n, err
+}
+
+func (c *burstConn) pause() error {
+	refusal := setLowWater(c.Conn, burstBytes)
+	time.Sleep(burstPause)
+	if refusal != nil {
+		return nil // the pause only saves less
+	}
+	return setLowWater(c.Conn, 1)
 }
 
 // entryTap is the connection that the LDAP library reads. It can take the entries of a search out of the stream.
