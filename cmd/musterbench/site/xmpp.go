@@ -132,6 +132,7 @@ func (n *node) fillRecords(ctx context.Context, s size) error {
 		}
 		defer recipient.Logout(answerTimeout)
 
+		err = recipient.Send([]byte("<presence/>")) // until then, the server delivers only a few hundred messages
 		share := s.records / pairs
 		for first := pair * share; first < (pair+1)*share && err == nil; first += burst {
 			err = chat(sender, recipient, first, min(burst, (pair+1)*share-first))
@@ -152,7 +153,10 @@ func chat(sender, recipient *client.Conn, first, count int) error {
 
 	err := recipient.SetDeadline(time.Now().Add(answerTimeout))
 	for i := 0; i < count && err == nil; i++ {
-		_, err = recipient.Expect("message")
+		_, err = recipient.Await(func(frame []byte) bool {
+			answerPing(recipient, frame)
+			return wire.Named(frame, "message")
+		})
 	}
 	return err
 }
@@ -185,9 +189,10 @@ func (n *node) bringOnline(ctx context.Context) (logOut func(), err error) {
 	return logOut, nil
 }
 
+// answerPing also confirms the messages so far, which then leave the offline queue.
 func answerPing(c *client.Conn, frame []byte) {
 	if wire.Named(frame, "iq") && bytes.Contains(frame, []byte("urn:xmpp:ping")) {
-		_ = c.Send(fmt.Appendf(nil, "<iq type='result' id='%s' to='%s'/>", wire.Attr(frame, "id"), domain)) // Serve notices a lost connection
+		_ = c.Send(fmt.Appendf(nil, "<iq type='result' id='%s' to='%s'/>", wire.Attr(frame, "id"), domain)) // the next read notices a lost connection
 	}
 }
 
