@@ -101,8 +101,8 @@ func groupStem(args []string) string {
 	for slices.Contains(gateways, stem) {
 		args = args[slices.Index(args, stem)+1:]
 		next := firstCommand(args)
-		if next == "" && stem != "complete" && !slices.Contains(args, "") {
-			return stem // it has no further word, as in muster status --json
+		if next == "" && stem == "status" && !slices.Contains(args, "") {
+			return stem // it has a default command, as in muster status --json
 		}
 		stem = next
 	}

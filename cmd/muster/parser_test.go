@@ -91,6 +91,8 @@ func TestOnlyValidCommandsAreParsedInTheirGroup(t *testing.T) {
 		"status":                   "status cluster",
 		"status ldap":              "status ldap",
 		"test cucm":                "test cucm",
+		"test":                     "",
+		"-d x test":                "",
 		"secret set ldap":          "",
 		"":                         "",
 	} {
