@@ -22,7 +22,7 @@ func TestPeerAuditsImportedSubscriptions(t *testing.T) {
 		a.MustDo("roster.import", map[string]any{"body": []adminapi.Pair{{User: alice, Contact: bob}}}, nil)
 
 		var subjects string
-		audit.ScanAll(controlOf(b), 0, func(e audit.Event) bool {
+		audit.ScanAll(controlOf(b), 0, audit.Filter{}, func(e audit.Event) bool {
 			if e.Operation == "roster.import" && e.Actor == "peer a" {
 				subjects += e.Subject
 			}

@@ -112,7 +112,7 @@ func (r *rig) expect(want string) {
 	}
 
 	var got []string
-	audit.ScanAll(r.M, 0, func(n audit.Event) bool {
+	audit.ScanAll(r.M, 0, audit.Filter{}, func(n audit.Event) bool {
 		outcome := "done"
 		switch {
 		case n.Number == 0:
