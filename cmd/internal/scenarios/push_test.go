@@ -91,7 +91,7 @@ func TestPushAfterAnotherDeviceHasAcknowledged(t *testing.T) {
 				desk := w.login("alice/desk")
 				desk.send(enableCarbons)
 				desk.send("<presence><show>away</show></presence>")
-				time.Sleep(time.Second)
+				time.Sleep(5 * time.Second) // past the replay after the start, which would hold the alert
 
 				bob.send("<message type='chat' to='" + c.to + "'><body>hi</body></message>")
 				desk.confirm()
