@@ -53,6 +53,7 @@ start_release() {
 	"$1/muster" demo run --dir "$WORK/run" --binary "$1/musterd" --nodes "$NODES" --domain $DOMAIN --ports "$OFFSET" >"$WORK/out.log" 2>&1 &
 	PID=$!
 	await "$WORK" Muster grep -qs 'What to do next' "$WORK/out.log"
+	"${muster[@]}" settings set account.min_password_length 6 >/dev/null # for the password secret
 	"${muster[@]}" user import --quiet "$WORK/users.csv"
 	"${muster[@]}" settings set c2s.unlimited_networks 127.0.0.0/8
 	"${muster[@]}" settings set rooms.max_occupants 10000

@@ -161,7 +161,7 @@ async def main() -> None:
         for p in peers:
             names.servers[p.domain] = [p.server]
             for i in range(4):
-                p.add(f"user{i}", "secret")
+                p.add(f"user{i}", "secret12")
             if isinstance(p, Prosody):
                 p.config.write_text(p.config.read_text().replace('"debug"', '"warn"'))  # else it mostly writes its log
             p.start()
@@ -173,8 +173,8 @@ async def main() -> None:
         user = cluster.users[0]
         here = {"muster": ([node["pid"]], await log_in(cluster, user["jid"], user["password"], cluster.address(node["name"])[1]))}
         for p in tested:
-            here[p.domain.partition(".")[0]] = ([p.process.pid, *([archive.process.pid] if p is keeper else [])], await log_in(p, f"user0@{p.domain}", "secret", p.client))
-        there = {name: await log_in(peers[0], f"user{i}@{other}", "secret", peers[0].client) for i, name in enumerate(here)}
+            here[p.domain.partition(".")[0]] = ([p.process.pid, *([archive.process.pid] if p is keeper else [])], await log_in(p, f"user0@{p.domain}", "secret12", p.client))
+        there = {name: await log_in(peers[0], f"user{i}@{other}", "secret12", peers[0].client) for i, name in enumerate(here)}
         costs: dict[str, list[dict[str, float]]] = {name: [] for name in here}
         for _ in range(ROUNDS):
             for name, (pids, person) in here.items():

@@ -36,7 +36,7 @@ before=$(cpu)
 sleep "$SECS"
 awk -v used=$(($(cpu) - before)) -v secs="$SECS" 'BEGIN { printf "three empty nodes at rest: %.1f %% of a core\n", used / secs / 10000 }'
 
-"$BIN/musterbench" provision --format csv --users 'user%d@bench.test:secret' --accounts "$ACCOUNTS" --contacts "$CONTACTS" --out "$work"
+"$BIN/musterbench" provision --format csv --users 'user%d@bench.test:secret12' --accounts "$ACCOUNTS" --contacts "$CONTACTS" --out "$work"
 "$BIN/muster" --data "$work/run/node1/data" user import --quiet "$work/users.csv" >/dev/null
 sleep 2
 before=$(cpu)

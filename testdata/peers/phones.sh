@@ -74,6 +74,7 @@ start_muster() {
 	done
 	data=$run/node1/data
 	"$BIN/musterbench" provision --format csv --users "user%d@$DOMAIN:secret" --accounts "$USERS" --out "$1"
+	"$BIN/muster" --data "$data" settings set account.min_password_length 6 >/dev/null # for the password secret
 	"$BIN/muster" --data "$data" user import --quiet "$1/users.csv" >"$1/import" 2>&1 || fail "$(tail -3 "$1/import")"
 	read -r PID ADDRESS < <(python3 -c 'import json, sys; n = json.load(open(sys.argv[1]))["nodes"][0]; print(n["pid"], n["addresses"]["sip"])' "$run/cluster.json")
 }

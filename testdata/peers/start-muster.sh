@@ -20,6 +20,7 @@ field() { python3 -c 'import json, sys; print(json.load(open(sys.argv[1]))["node
 
 demo
 data=$(field '["data"]')
+"$BIN/muster" --data "$data" settings set account.min_password_length 6 >/dev/null # for the password secret
 "$BIN/muster" --data "$data" user import --quiet "$dir/users.csv" >"$dir/import.log" 2>&1 || fail "muster user import: $(tail -3 "$dir/import.log")"
 "$BIN/muster" --data "$data" roster import --quiet "$dir/rosters.csv" >"$dir/import.log" 2>&1 || fail "muster roster import: $(tail -3 "$dir/import.log")"
 "$BIN/muster" --data "$data" settings set c2s.unlimited_networks 127.0.0.0/8 >"$dir/import.log" 2>&1 || fail "muster settings set: $(tail -3 "$dir/import.log")" # the peers have no limits either
