@@ -23,7 +23,7 @@ const (
 	maxCiscoField = 16 << 10 // bytes; enough for an SSH private key
 )
 
-var ciscoFields = strings.Fields("databases password files hostkey sftppassword identity conference zone since encoding")
+var ciscoFields = strings.Fields("databases password files hostkey sftppassword identity conference zone since encoding history")
 
 func showCisco(q *request) error {
 	if state := q.c.cisco.state(); state != nil {
