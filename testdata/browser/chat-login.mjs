@@ -1,5 +1,4 @@
 // The web chat's login and resumption send exactly the stanzas of musterbench's model. It shows names, and sends nothing while idle.
-// MODEL=page-1.7.json checks that model instead, with BIN set to the programs of that release.
 
 import assert from "node:assert/strict";
 import { execFileSync } from "node:child_process";
@@ -9,7 +8,7 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { eventually, interruptible } from "./chat-devices.mjs";
 import { PATIENCE, browse, chat, cluster, muster, xml } from "./desk.mjs";
 
-const MODEL = `cmd/musterbench/webchat/${process.env.MODEL ?? "page.json"}`;
+const MODEL = "cmd/musterbench/webchat/page.json";
 const IDLE = 35_000; // ms; two runs of the page's periodic work
 /** @type {{login: string[][], resumption: string[], check: string[], reload: string[], open: string}} */
 const model = JSON.parse(readFileSync(new URL(`../../${MODEL}`, import.meta.url), "utf8"));
@@ -105,7 +104,7 @@ try {
     "<iq type='get' to='$domain'><query xmlns='http://jabber.org/protocol/disco#items' node='http://jabber.org/protocol/commands'/></iq>");
 
   await page.evaluate(() => { window.asleep = true; window.socket.close(); });
-  if (model.check.length) await readElsewhere(); // the model of release 1.7.0 covers only resumptions without a change
+  await readElsewhere();
   await page.evaluate(() => { window.asleep = false; });
   await sends(...model.resumption, ...model.check, ...model.reload);
 
