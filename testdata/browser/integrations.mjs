@@ -66,8 +66,8 @@ try {
     await says(page, "Not configured");
     await fill("LDAP servers", [...new Set(told.match(/ldaps?:\/\/[\d.:]+\d/g))].join(" "));
     await upload("CA certificates", join(dir, "directory", "ca.pem"));
-    await fill("Bind DN", told.match(/directory\.bind_dn (\S+)/)[1]);
-    await fill("User search base", told.match(/directory\.base (\S+)/)[1]);
+    await fill("Bind DN", told.match(/ldap\.bind_dn (\S+)/)[1]);
+    await fill("User search base", told.match(/ldap\.base (\S+)/)[1]);
     await fill("Bind password", "wrong");
     await test("Test failed");
     await fill("Bind password", told.match(/echo (\S+) \|/)[1]);
@@ -96,7 +96,7 @@ try {
   await step("CUCM users are synchronized", async () => {
     const told = await simulate("cucm", "--users", "5");
     await addIntegration("Unified CM (CUCM)");
-    await fill("CUCM servers", told.match(/callmanager\.servers (\S+)/)[1]);
+    await fill("CUCM servers", told.match(/cucm\.servers (\S+)/)[1]);
     await fill("AXL username", "muster");
     await fill("AXL password", told.match(/echo (\S+) \|/)[1]);
     await test("Test failed", "certificate");
