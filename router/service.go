@@ -136,14 +136,6 @@ func (r *Router) ServiceHome(serviceJID jid.JID) (node uint32, ok bool) {
 	return home.Node, where != nowhere
 }
 
-// ServicePlacement returns the mapping that ServiceHome uses now. It is nil while this node is partitioned.
-func (r *Router) ServicePlacement() *cluster.Placement {
-	if r.isolated.Load() {
-		return nil
-	}
-	return r.homes.Placement()
-}
-
 // ServiceBackup returns the node that would take over a service JID, such as a MUC room, if its current node failed. It
 // returns false if there is none.
 func (r *Router) ServiceBackup(serviceJID jid.JID) (node uint32, ok bool) {

@@ -49,12 +49,12 @@ type costs map[string]float64
 // Its RPCs are:
 //
 //	5.0  rooms.back, for each room and attachment: only the room knows which presence the session has missed
-//	2.2  rooms.wake, .report, .here and .copy, for the rooms that have moved or lost their backup node
+//	4.2  rooms.wake, .report, .here and .copy, for the rooms that may have moved or lost their backup node
 //	1.8  session.fetch and .copy read the presence view from its keeper, and give it a new one
 //	0.2  jobs
 func TestResumptionBudget(t *testing.T) {
 	login := costs{"log entries": 6, "session records": 3.5, "RPCs": 20, "scans": 37, "stanzas": 54}
-	resumption := costs{"log entries": 3.2, "session records": 1, "RPCs": 11, "scans": 27.5, "stanzas": 7}
+	resumption := costs{"log entries": 3.2, "session records": 1, "RPCs": 13, "scans": 27.5, "stanzas": 7}
 
 	for _, readers := range []int{0, 1000} {
 		t.Run(fmt.Sprint(readers, " readers"), func(t *testing.T) {
