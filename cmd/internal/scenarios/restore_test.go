@@ -75,7 +75,13 @@ func TestUnconfirmedRestoreSendsNothingToPartners(t *testing.T) {
 
 		w.must(restore.ConfirmEntry())
 		time.Sleep(5 * time.Second)
-		wantSaid(t, p, "message alice queued", "message alice new", "presence alice")
+
+		// The presence answers a probe of the server's own, so RFC 6120 section 10.1 does not order it among the messages.
+		got := p.take()
+		messages := slices.DeleteFunc(slices.Clone(got), func(said string) bool { return said == "presence alice" })
+		if len(got) != 3 || !slices.Equal(messages, []string{"message alice queued", "message alice new"}) {
+			t.Errorf("the partner got %q, not both messages in order and one presence", got)
+		}
 	})
 }
 
