@@ -1929,8 +1929,8 @@ bearer:s,sso:o,login:i,formerPlace:a},q$(),l);return _b=!!s,ku(n),i||Jg(n,o),e&&
 U$(n),{password:e,stay:t});t&&!s.token&&ht(c`The server issued no login token for your account. You will need your password again when you reload this page.`,c`Cannot stay logged in`)}catch(s){Ko(s)}}
 async function W$(n){let e=await kb();if(e){await Aa(e.jid,{bearer:e.token,sso:e.session,stay:!1,formerPlace:n});return}Ye.value={},await _s().catch(()=>{})}async function As(n){let e=O.value;e&&(O.value=
 null,await Promise.all([e.leave(),_s().catch(()=>{})]),wu(),await eb().catch(()=>{}),history.replaceState(null,"",location.pathname),Ta(),Ts.value="",Ye.value={problem:n},_b&&await Sb().catch(()=>{Ye.
-value={problem:c`The single sign-on session could not be ended. Close the browser to log out.`}}))}function K$(n){let e=n.calls.live.some(s=>s.since)||n.calls.group.active,t=!n.stay&&n.talks.unsent+n.
-talks.drafts>0;return e||n.uploads.all.size>0||Zc()||t}function md(){Mb=!0,location.reload()}function G$(){let n=O.value;n&&(Zg({jid:n.store.jid,agent:n.agent,place:n.place,token:n.stay?void 0:n.token}),
+value={problem:c`The single sign-on session could not be ended. Close the browser to log out.`}}))}function K$(n){let e=n.calls.live.some(s=>s.since)||!!n.calls.group.active,t=!n.stay&&n.talks.unsent+
+n.talks.drafts>0;return e||n.uploads.all.size>0||Zc()||t}function md(){Mb=!0,location.reload()}function G$(){let n=O.value;n&&(Zg({jid:n.store.jid,agent:n.agent,place:n.place,token:n.stay?void 0:n.token}),
 n.calls.leave(),n.talks.markers.flush())}async function V$(){ut.set(void 0),await _s().catch(()=>{})}function Ab(){window.addEventListener("storage",o=>{let i=O.value;i?.stay&&vu(o,i.store.jid)&&As()});
 for(let o of["online","offline"])window.addEventListener(o,()=>O.value?.stream.hurry());window.addEventListener("pagehide",G$),window.addEventListener("pageshow",o=>{o.persisted&&nd()}),window.addEventListener(
 "beforeunload",o=>{O.value&&!Mb&&K$(O.value)&&o.preventDefault()}),$b();let n=nd(),e=n?.place;!rt.stay&&ut.get()&&V$();let t=rt.password&&ut.get(),s=new URLSearchParams(location.hash.slice(1)).get("lo\

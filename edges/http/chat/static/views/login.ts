@@ -138,7 +138,7 @@ export async function logOut(reason?: string): Promise<void> {
 }
 
 function wouldLoseData(s: Session): boolean {
-  const inCall = s.calls.live.some((call) => call.since) || s.calls.group.active;
+  const inCall = s.calls.live.some((call) => call.since) || Boolean(s.calls.group.active);
   const textEndsWithTab = !s.stay && s.talks.unsent + s.talks.drafts > 0;
   return inCall || s.uploads.all.size > 0 || actionPending() || textEndsWithTab;
 }
