@@ -99,6 +99,16 @@ start_cluster() {
 		sleep 0.1
 	done
 }
+FAILED=()
+# try NAME: runs a script. The run continues after a failure, so that it shows all of them.
+try() {
+	local start=$SECONDS
+	node "$HERE/$1.mjs" || FAILED+=("$1")
+	echo "     $1 took $((SECONDS - start)) s"
+}
+report() {
+	[ ${#FAILED[@]} = 0 ] || fail "failed: ${FAILED[*]}. The scripts share a cluster, so one failure can cause the next; repeat one with ONLY=NAME"
+}
 export BIN NODE_EXTRA_CA_CERTS=$WORK/run/ca.pem CLUSTER=$WORK/run/cluster.json
 
 # The simulated company has a cluster of its own.
@@ -121,7 +131,8 @@ if [ $# != 0 ]; then
 fi
 if [ -n "${ONLY:-}" ]; then
 	[[ $ONLY != *chat-duties* && $ONLY != *chat-departments* ]] || install_slixmpp
-	for name in $ONLY; do node "$HERE/$name.mjs"; done
+	for name in $ONLY; do try "$name"; done
+	report
 	exit
 fi
 if [ -n "${OTHERS:-}" ]; then
@@ -156,51 +167,51 @@ if [ "${SSO:-}" = only ]; then
 	node "$HERE/sso.mjs"
 	exit
 fi
-node "$HERE/manual.mjs"
-node "$HERE/newcomer.mjs"
-node "$HERE/chat-login.mjs"
-node "$HERE/administration.mjs"
-node "$HERE/chat.mjs"
+try manual
+try newcomer
+try chat-login
+try administration
+try chat
 packages profanity tmux # what somebody at a terminal talks with
-node "$HERE/walk.mjs"
+try walk
 packages slapd
-node "$HERE/integrations.mjs"
-node "$HERE/chat-compose.mjs"
-node "$HERE/chat-sending.mjs"
-node "$HERE/chat-actions.mjs"
-node "$HERE/chat-finding.mjs"
-node "$HERE/chat-reading.mjs"
-node "$HERE/chat-webhooks.mjs"
-node "$HERE/chat-large-room.mjs"
-node "$HERE/chat-basics.mjs"
-node "$HERE/chat-membership.mjs"
-node "$HERE/chat-contacts.mjs"
-node "$HERE/chat-links.mjs"
-node "$HERE/chat-sidebar.mjs"
-node "$HERE/chat-languages.mjs"
-node "$HERE/chat-alerts.mjs"
+try integrations
+try chat-compose
+try chat-sending
+try chat-actions
+try chat-finding
+try chat-reading
+try chat-webhooks
+try chat-large-room
+try chat-basics
+try chat-membership
+try chat-contacts
+try chat-links
+try chat-sidebar
+try chat-languages
+try chat-alerts
 packages libnss3-tools
-node "$HERE/chat-worker.mjs"
-node "$HERE/chat-presence.mjs"
-node "$HERE/chat-screen.mjs"
+try chat-worker
+try chat-presence
+try chat-screen
 packages firefox-esr
-node "$HERE/chat-firefox.mjs"
+try chat-firefox
 packages "${DESKTOP_PACKAGES[@]}"
-node "$HERE/chat-webkit.mjs"
-node "$HERE/chat-gajim.mjs"
-node "$HERE/chat-reopen.mjs"
-node "$HERE/chat-people.mjs"
-node "$HERE/migration.mjs"
-node "$HERE/chat-day.mjs"
-node "$HERE/chat-failover.mjs"
+try chat-webkit
+try chat-gajim
+try chat-reopen
+try chat-people
+try migration
+try chat-day
+try chat-failover
 install_slixmpp
-node "$HERE/chat-duties.mjs"
-node "$HERE/sso.mjs"
-node "$HERE/compliance.mjs"
-node "$HERE/live.mjs"
-node "$HERE/restore.mjs"
+try chat-duties
+try sso
+try compliance
+try live
+try restore
 packages ldap-utils
-node "$HERE/chat-departments.mjs"
+try chat-departments
 
 # The interface for programs keeps to its own description, for whatever a program sends.
 install_probe
@@ -211,3 +222,4 @@ cd "$WORK" # it leaves files where it runs
 	--checks not_a_server_error,status_code_conformance,content_type_conformance,response_schema_conformance,unsupported_method,ignored_auth >"$WORK/api.log" ||
 	{ cat "$WORK/api.log"; fail "the interface does not do as it says"; }
 echo "ok   the interface for programs"
+report
