@@ -161,6 +161,17 @@ soak: build ## Mixed load with node restarts; fails if memory, descriptors or di
 bench: ## Benchmarks of the hot path
 	$(GO) test -run '^$$' -bench . -benchmem ./router/... ./cmd/internal/scenarios/
 
+bench-features: ## Walls, webhooks, announcements, duties, erasure, user search and the memory of SIP subscriptions
+	$(GO) test -vet=off -run '^$$' -bench '^Benchmark(Wall|BotMessage|Search)$$' -p 1 ./feature/compliance/walls ./cmd/internal/scenarios ./feature/contacts/search
+	$(GO) test -vet=off -run '^$$' -bench '^Benchmark(Announcement|DutyHandover|Scrub)$$' -benchtime 1x -timeout 30m -p 1 ./cmd/internal/node ./cmd/internal/scenarios ./store
+	$(GO) test -vet=off -run '^$$' -bench '^BenchmarkSubscription$$' -benchtime 20000x ./edges/sip
+
+bench-log: ## Writes and commits of the message log in bbolt and Pebble
+	$(GO) test -vet=off -run '^$$' -bench 'StoreLog|Propose' -benchtime 3s ./replication
+
+bench-reuse: ## A full backup's check of the files that it reuses: FILES= of 62.5 MB each
+	$(GO) test -vet=off -run '^$$' -bench Reuse -benchtime $(or $(FILES),32)x ./replication/backup
+
 bench-compliance: ## Search and export a compliance record of 1,000,000 messages in the embedded store
 	$(GO) test -vet=off -run '^$$' -bench 'Record|Search' -benchtime 1x -timeout 30m -p 1 ./feature/compliance ./feature/messaging/searchindex
 

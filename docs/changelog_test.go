@@ -9,10 +9,7 @@ import (
 	"testing"
 )
 
-const (
-	actionRequired = "Action required"
-	unreleased     = "unreleased"
-)
+const actionRequired = "Action required"
 
 // changelogHeadings returns the headings that a release may have, in their order.
 func changelogHeadings(version string) []string {
@@ -26,8 +23,8 @@ func changelogHeadings(version string) []string {
 var unsortedReleases = []string{"1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"}
 
 var (
-	releaseTitle = regexp.MustCompile(`^(\d+\.\d+\.\d+) \(([0-9a-f]{7,40}|` + unreleased + `)\)$`)
-	releaseRow   = regexp.MustCompile(`(?m)^\| \d+ \| ([0-9a-f]{7,40}) \| (\d+\.\d+\.\d+) \|`)
+	releaseTitle = regexp.MustCompile(`^(\d+\.\d+\.\d+)( \(unreleased\))?$`)
+	releaseRow   = regexp.MustCompile(`(?m)^\| \d+ \| [0-9a-f]{7,40} \| (\d+\.\d+\.\d+) \|`)
 )
 
 // TestChangelog: the upgrade page sends administrators to "Action required" of each release, so it must be there.
@@ -49,7 +46,7 @@ func TestChangelog(t *testing.T) {
 func TestChangelogProblems(t *testing.T) {
 	const (
 		releases = "| 8 | 91f552d1 | 1.8.0 | 1 to 8 |\n"
-		released = "## 1.8.0 (91f552d1)\n"
+		released = "## 1.8.0\n"
 		actions  = "### Action required\n- Act.\n"
 		added    = "### Added\n- A feature.\n"
 	)
@@ -57,7 +54,7 @@ func TestChangelogProblems(t *testing.T) {
 		{"sorted", released + actions + added, ""},
 		{"empty unreleased version", "## 1.9.0 (unreleased)\n\n" + released + actions, ""},
 		{"unreleased version without actions", "## 1.9.0 (unreleased)\n" + added + released + actions, ""},
-		{"release before the headings", released + actions + "## 1.5.0 (4993b9c)\n- A feature.\n", ""},
+		{"release before the headings", released + actions + "## 1.5.0\n- A feature.\n", ""},
 		{"bullet outside a heading", released + "- A fix.\n" + actions, "text outside a heading"},
 		{"unknown heading", released + actions + "### Changed\n- A fix.\n", `unknown heading "Changed"`},
 		{"wrong order", released + added + actions, `"Action required" is repeated or out of order`},
@@ -65,7 +62,7 @@ func TestChangelogProblems(t *testing.T) {
 		{"empty heading", released + actions + "### Added\n", `"Added" has no bullet`},
 		{"release without actions", released + added, `lacks "Action required"`},
 		{"malformed title", "## 1.9\n" + released + actions, `"1.9" must be`},
-		{"release still called unreleased", "## 1.8.0 (unreleased)\n" + actions, `"1.8.0 (91f552d1)" is missing`},
+		{"release still called unreleased", "## 1.8.0 (unreleased)\n" + actions, `"1.8.0" is missing`},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			problems := changelogProblems("# Changelog\n"+tc.changelog, releases)
@@ -89,15 +86,15 @@ func changelogProblems(changelog, releases string) []string {
 
 		match := releaseTitle.FindStringSubmatch(title)
 		if match == nil {
-			problems = append(problems, fmt.Sprintf("the title %q must be VERSION (COMMIT) or VERSION (unreleased)", title))
+			problems = append(problems, fmt.Sprintf("the title %q must be VERSION or VERSION (unreleased)", title))
 			continue
 		}
 
-		version, commit := match[1], match[2]
+		version, released := match[1], match[2] == ""
 		if slices.Contains(unsortedReleases, version) {
 			continue
 		}
-		for _, problem := range headingProblems(strings.TrimPrefix(section, title), changelogHeadings(version), commit != unreleased) {
+		for _, problem := range headingProblems(strings.TrimPrefix(section, title), changelogHeadings(version), released) {
 			problems = append(problems, version+": "+problem)
 		}
 	}
@@ -107,7 +104,7 @@ func changelogProblems(changelog, releases string) []string {
 		problems = append(problems, "releases.md lists no release")
 	}
 	for _, row := range rows {
-		if title := fmt.Sprintf("%s (%s)", row[2], row[1]); !slices.Contains(titles, title) {
+		if title := row[1]; !slices.Contains(titles, title) {
 			problems = append(problems, fmt.Sprintf("the section %q is missing, although releases.md lists it", title))
 		}
 	}
