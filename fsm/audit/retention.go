@@ -12,9 +12,12 @@ import (
 	"muster/log"
 )
 
-const year = 365 * 24 * time.Hour
+const (
+	day        = 24 * time.Hour
+	sevenYears = 2557 * day // with two leap days
+)
 
-var setSecurityRetention = config.Duration("audit.security_retention", 7*year, 30*24*time.Hour, 100*year, config.Cluster,
+var setSecurityRetention = config.Duration("audit.security_retention", sevenYears, 30*day, 36525*day, config.Cluster,
 	"Minimum retention period of security and compliance entries in the audit log, however many entries follow them.")
 
 // Routine operations grant no rights, reveal no content and change no policy. Every other operation, including any that

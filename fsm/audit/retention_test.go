@@ -93,3 +93,15 @@ func TestSecurityEntriesExpire(t *testing.T) {
 	l.write(100, routine)
 	expect("right after a jump of the clock", 5)
 }
+
+func TestSecurityEntriesStaySevenCalendarYears(t *testing.T) {
+	l := newLog(t, log.AuditRetention)
+	l.write(20, search)
+
+	l.now = l.now.AddDate(7, 0, 0).Add(-time.Hour)
+	l.write(1100, routine)
+
+	if got := l.count(search.Operation); got != 20 {
+		t.Errorf("%d searches are left, want 20", got)
+	}
+}
