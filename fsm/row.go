@@ -73,6 +73,16 @@ func EachField(t *Table, row []byte, fn func(Field)) {
 	}
 }
 
+// FindField returns the last field with a number in a raw row of table t, or the zero Field. It panics on a corrupt row.
+func FindField(t *Table, row []byte, number int32) (found Field) {
+	EachField(t, row, func(f Field) {
+		if int32(f.Number) == number {
+			found = f
+		}
+	})
+	return found
+}
+
 // Save encodes m as the row of t at key.
 func (tx *Tx) Save(t *Table, key []byte, m proto.Message) { tx.Put(t, key, Encode(m)) }
 

@@ -54,13 +54,9 @@ func Search(r fsm.Reader, before uint64, filter Filter, fn func(n Event) bool) {
 
 func operationOf(row []byte) []byte { return textField(textField(row, noteField), operationField) }
 
-func textField(message []byte, number int32) (text []byte) {
-	fsm.EachField(Table, message, func(f fsm.Field) {
-		if int32(f.Number) == number {
-			text = message[f.Start:f.End]
-		}
-	})
-	return text
+func textField(message []byte, number int32) []byte {
+	f := fsm.FindField(Table, message, number)
+	return message[f.Start:f.End]
 }
 
 // isShownAsStored is false for the entries that redact may change, and for those of settings, which are also found by

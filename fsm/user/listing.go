@@ -45,10 +45,10 @@ func listingOf(key, row []byte) Listing {
 		case emailField:
 			out.Email = string(row[f.Start:f.End])
 		case sha256Field, sha1Field:
-			key := nestedField(row[f.Start:f.End], storedKeyField)
+			key := fsm.FindField(Table, row[f.Start:f.End], storedKeyField)
 			out.HasPassword = out.HasPassword || key.End > key.Start
 		case directoryField:
-			u.Directory.Status = DirectoryStatus(nestedField(row[f.Start:f.End], statusField).Varint)
+			u.Directory.Status = DirectoryStatus(fsm.FindField(Table, row[f.Start:f.End], statusField).Varint)
 		case lockedField:
 			u.Locked = f.Varint != 0
 		case dutyField:
@@ -58,15 +58,6 @@ func listingOf(key, row []byte) Listing {
 
 	out.Status = u.Status()
 	return out
-}
-
-func nestedField(message []byte, number int32) (found fsm.Field) {
-	fsm.EachField(Table, message, func(f fsm.Field) {
-		if int32(f.Number) == number {
-			found = f
-		}
-	})
-	return found
 }
 
 // Active is User.Active.
