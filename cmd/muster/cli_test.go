@@ -199,7 +199,7 @@ func TestUsers(t *testing.T) {
 	s.input = "\n"
 	s.fails(fault.BadRequest, "empty", "user", "passwd", "alice")
 	s.must("domain", "add", "second.test")
-	s.fails(fault.BadRequest, "write name@domain", "user", "show", "alice")
+	s.fails(fault.BadRequest, "write name@domain", "user", "create", "alice")
 	for actor := range s.w.Actors {
 		if want := fmt.Sprintf("local:%d", os.Getuid()); actor != want && actor != "local" {
 			t.Errorf("the log says that %q did it, want %q", actor, want)

@@ -63,7 +63,7 @@ type userCreateCmd struct {
 
 // Run creates the user.
 func (c *userCreateCmd) Run(a *app) error {
-	jid, err := a.address(c.User)
+	jid, err := a.completeName(c.User)
 	if err != nil {
 		return err
 	}
@@ -128,12 +128,21 @@ func outcomeFault(o adminapi.Outcome) error {
 	return fault.New(fault.Internal, "admin", o.Subject, o.Subject+": "+o.Text)
 }
 
-// address completes a user's name with the domain if there is one only.
+// address returns the JID that a user's name stands for. With several IM domains, the node looks the name up.
 func (a *app) address(user string) (string, error) {
-	for _, r := range user {
-		if r == '@' {
-			return user, nil
-		}
+	jid, err := a.completeName(user)
+	if !fault.Is(err, fault.BadRequest) {
+		return jid, err
+	}
+
+	found, err := call(a, adminapi.OpUserShow, adminapi.ByUser{User: user})
+	return found.JID, err
+}
+
+// completeName adds the cluster's only IM domain to a name that has none.
+func (a *app) completeName(user string) (string, error) {
+	if strings.Contains(user, "@") {
+		return user, nil
 	}
 	domain, err := a.onlyDomain()
 	return user + "@" + domain, err
