@@ -17,7 +17,7 @@ import (
 
 type demoCalendarCmd struct {
 	Dir    string `default:"run" help:"Directory of the demo cluster."`
-	Listen string `placeholder:"HOST:PORT" help:"Listen address (default: 127.0.0.1, first node's console port + 2)."`
+	Listen string `placeholder:"HOST:PORT" help:"Listen address (default: 127.0.0.1, first node's console port + 4)."`
 }
 
 // What the calendar server that is played knows of who asks. The address is on this machine only.
@@ -36,7 +36,7 @@ func (c *demoCalendarCmd) Run(a *app) error {
 	if address == "" {
 		host, port, _ := net.SplitHostPort(cluster.Nodes[0].Addresses.HTTPS)
 		n, _ := strconv.Atoi(port)
-		address = net.JoinHostPort(host, strconv.Itoa(n+2))
+		address = net.JoinHostPort(host, strconv.Itoa(n+4))
 	}
 	o := exchange.Options{User: "muster", Password: calendarPassword, Tenant: calendarTenant}
 	for _, u := range cluster.Users {

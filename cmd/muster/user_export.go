@@ -88,6 +88,9 @@ func (c *userExportCmd) Run(a *app) (err error) {
 	if total == 0 && c.Prefix != "" {
 		fmt.Fprintf(a.errs, "warning: no account's JID starts with %q, so the export is empty\n", c.Prefix)
 	}
+	if !c.Quiet {
+		fmt.Fprintln(a.errs, "accounts exported:", line.count)
+	}
 	if freshness.Stale {
 		return &outcome{partStatus, "the export was written, but may be out of date: this node has no quorum or is behind in replication, " +
 			"so recent accounts, changes and messages may be missing. Export again from a node that is ready"}

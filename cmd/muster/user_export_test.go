@@ -29,6 +29,7 @@ func TestExportWarns(t *testing.T) {
 		}
 		contains(t, out, "</server-data>")
 		contains(t, errs, "the export is empty")
+		contains(t, errs, "accounts exported: 0")
 	}
 }
 

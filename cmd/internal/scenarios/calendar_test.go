@@ -221,6 +221,21 @@ func (w *world) meetTogether(people int) {
 	w.settle()
 }
 
+func TestCalendarTestSaysThatItReadNoCalendar(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newWorld(t)
+		defer w.close()
+		w.meetTogether(1)
+
+		for user, want := range map[string]string{"": "no calendar was read", "user000": "All checks passed"} {
+			report := w.do("calendar.test", []string{"user=" + user}).(*operation.TestReport)
+			if report.Failed || !strings.Contains(report.Text, want) {
+				t.Errorf("the test of %q reports %+v, want %q", user, report, want)
+			}
+		}
+	})
+}
+
 // TestCalendarServerGone: meetings that are known begin and end without the server, until what is known is too old.
 func TestCalendarServerGone(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {

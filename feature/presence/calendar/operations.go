@@ -240,6 +240,9 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 		return &operation.TestReport{Sentence: operation.Sentence{Text: noServer}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{}}, nil
 	}
 	out := &operation.TestReport{Sentence: operation.Sentence{Text: textCalendarTestPassed.Text()}, Steps: []operation.Step{}}
+	if mailbox == "" {
+		out.Text = textCalendarTestUnread.Text()
+	}
 	for _, s := range f.server.Examine(ctx, mailbox) {
 		out.Steps = append(out.Steps, s)
 		if !s.OK && !out.Failed {

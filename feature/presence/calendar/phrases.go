@@ -9,6 +9,7 @@ var (
 	textCalendarLag            = phrase.New("alarm.calendar-lag", "%d calendars were not read within calendar.interval (%s), so changes appear up to %s late; check the server's response time and rate limits, or raise the interval")
 	textCalendarBehind         = phrase.New("calendar.behind", "Reading all calendars takes longer than calendar.interval.")
 	textCalendarTestFailed     = phrase.New("calendar.test-failed", "The test of %s failed at the step: %s.")
+	textCalendarTestUnread     = phrase.New("calendar.test-unread", "The connection works, but no calendar was read. To test the permission, name a user.")
 	textCalendarTestPassed     = phrase.New("calendar.test-passed", "All checks passed.")
 	textCalendarFailing        = phrase.New("calendar.failing", "Calendars cannot be read. Diagnose with muster test calendar.")
 	textCalendarStale          = phrase.New("calendar.stale", "Calendars cannot be read. The last success was %s ago. Diagnose with muster test calendar.")

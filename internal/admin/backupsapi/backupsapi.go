@@ -9,7 +9,7 @@ var (
 	OpWrite = operation.Declare[Written, Done]("backup.write", operation.Administrator,
 		"Start writing a backup to this node's backup directory or to backup.destination.", operation.Changes)
 	OpConfirmRestore = operation.Declare[operation.None, Done]("backup.confirm-restore", operation.Administrator,
-		"Confirm that this restored cluster replaces the original, which lets it delete and overwrite data in S3, SFTP and CUCM.", operation.Changes)
+		"Confirm that this restored cluster replaces the original, which must be stopped. The cluster then federates, sends notifications, writes backups, and changes data in S3, SFTP, PostgreSQL and CUCM.", operation.Changes)
 )
 
 // Written says which passphrase a backup gets.

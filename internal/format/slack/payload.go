@@ -81,7 +81,7 @@ func Parse(body []byte) (Message, error) {
 
 	var p object
 	if !decode(body, &p) {
-		return Message{}, fault.New(fault.BadRequest, "webhook.parse", "", "the body must be one JSON object, or a form with one in the field payload")
+		return Message{}, fault.New(fault.BadRequest, "webhook.parse", "", "the body must be one JSON object, or a URL-encoded form with one in the field payload")
 	}
 	for _, key := range []string{"attachments", "blocks"} { // Slack's Web API takes them as JSON in a string
 		if encoded, ok := p[key].(string); ok && encoded != "" {
