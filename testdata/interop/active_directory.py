@@ -146,7 +146,7 @@ class Bank:
         await node.groups_synchronized(ended + 1)
         expect(node.digests() == digests, "a scheduled synchronization changed the groups.* tables")
         requested = time.monotonic()
-        node.muster("ldap", "sync")
+        node.muster("ldap", "sync-groups")
         await node.groups_synchronized(requested)
         expect(node.digests() == digests, "a full reread changed the groups.* tables")
 
@@ -154,7 +154,7 @@ class Bank:
         nora = self.clients["nora"]
         expect(set(await nora.contacts()) == {jid("tara"), jid("dora")}, await nora.contacts())
         self.samba.modify(USERS["dora"], "replace", "userAccountControl", DISABLED)
-        self.node.muster("ldap", "sync")
+        self.node.muster("ldap", "sync-groups")
         await until(lambda: not nora.client_roster[jid("dora")]["groups"], 30, "dora is removed from nora's roster")
         expect(set(await nora.contacts()) == {jid("tara")}, await nora.contacts())
         await self.node.groups_synchronized(time.monotonic())
@@ -164,6 +164,8 @@ class Bank:
     async def removal(self) -> None:
         self.samba.modify(group_dn("floor"), "delete", "member", USERS["leo"])
         await eventually(lambda: "leo" not in self.members("desk-fx"), "a scheduled synchronization removes leo")
+        # A node compiles its walls after it has applied the change.
+        await eventually(lambda: all(c["allowed"] for c in self.node.json("wall", "test", jid("leo"), jid("rita"))["checks"]), "the wall releases leo")
         await self.clients["leo"].say(self.clients["rita"], "after the removal")
         await self.rejected("tara", "rita")
 

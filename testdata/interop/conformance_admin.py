@@ -85,7 +85,7 @@ async def command_form(t):
     async with t.rule("cancel: canceled, and the session is over", "XEP-0050 2.4.3"):
         answer = await command(admin, "add-user", begun.get("sessionid"), "cancel")
         assert child(answer, COMMANDS, "command").get("status") == "canceled", show(answer)
-        answer = await command(admin, "add-user", begun.get("sessionid"), "complete", submit(accountjid=f"x@{t.domain}", password="secret1", **{"password-verify": "secret1"}))
+        answer = await command(admin, "add-user", begun.get("sessionid"), "complete", submit(accountjid=f"x@{t.domain}", password="long secret", **{"password-verify": "long secret"}))
         refused(answer, "not-allowed", "bad-request", "item-not-found")
     async with t.rule("an unknown command: item-not-found", "XEP-0050 2.4"):
         refused(await command(admin, "make-coffee"), "item-not-found")
@@ -94,7 +94,7 @@ async def command_form(t):
     async with t.rule("a form of another session of the administrator's is not taken", "XEP-0050 5"):
         other = await administrator(t, "other")
         begun = child(await command(admin, "add-user"), COMMANDS, "command")
-        answer = await command(other, "add-user", begun.get("sessionid"), "complete", submit(accountjid=f"x@{t.domain}", password="secret1", **{"password-verify": "secret1"}))
+        answer = await command(other, "add-user", begun.get("sessionid"), "complete", submit(accountjid=f"x@{t.domain}", password="long secret", **{"password-verify": "long secret"}))
         assert answer.get("type") == "error", show(answer)
 
 
@@ -119,10 +119,10 @@ async def command_accounts(t):
         for node in range(3):
             await becomes(None, lambda: tries(node=node))
     async with t.rule("add-user of who exists: conflict", "XEP-0133 4.1"):
-        refused(await run(admin, "add-user", accountjid=name, password="xyz123", **{"password-verify": "xyz123"}), "conflict")
+        refused(await run(admin, "add-user", accountjid=name, password="long secret", **{"password-verify": "long secret"}), "conflict")
     async with t.rule("add-user with two different passwords, no password, a bad address, another domain: refused", "XEP-0133 4.1"):
-        for values in ({"accountjid": f"y-{name}", "password": "one", "password-verify": "two"}, {"accountjid": f"y-{name}"},
-                       {"accountjid": "no@address@at", "password": "x", "password-verify": "x"}, {"accountjid": "y@elsewhere.test", "password": "x", "password-verify": "x"}):
+        for values in ({"accountjid": f"y-{name}", "password": "secret one", "password-verify": "secret two"}, {"accountjid": f"y-{name}"},
+                       {"accountjid": "no@address@at", "password": "long secret", "password-verify": "long secret"}, {"accountjid": "y@elsewhere.test", "password": "long secret", "password-verify": "long secret"}):
             answer = await run(admin, "add-user", **values)
             assert answer.get("type") == "error", show(answer)
     async with t.rule("change-user-password: the new one is taken, the old one is not", "XEP-0133 4.6"):
@@ -211,12 +211,21 @@ async def registration(t):
     operator = t.world.operator
     a = await t.online(0)
     query = f"<query xmlns='{REGISTER}'/>"
+    async with t.rule("by default: advertised for password changes, and remove is not allowed", "XEP-0077 3.2, 3.3"):
+        assert await registers(t, a)
+        refused(await a.iq("set", f"<query xmlns='{REGISTER}'><remove/></query>", to=t.domain), "not-allowed")
+    async with operator.lock, operator.setting("register.passwords", "false"):
+        await self_registration(t, a, query)
+
+
+async def self_registration(t, a, query):
+    operator = t.world.operator
     async with t.rule("registration is off: not advertised, service-unavailable", "XEP-0077"):
-        assert REGISTER not in features(await info(a, t.domain))
+        await becomes(False, lambda: registers(t, a))
         for to in (t.domain, None):
             refused(await a.iq("get", query, to=to), "service-unavailable")
             refused(await a.iq("set", f"<query xmlns='{REGISTER}'><username>x</username><password>y</password></query>", to=to), "service-unavailable")
-    async with operator.lock, operator.setting("register.enabled", "true"):
+    async with operator.setting("register.enabled", "true"):
         async with t.rule("turned on: advertised and answered at once, on every node", "XEP-0077 3.1, P8"):
             for node in range(3):
                 one = await t.online(0, node=node)
@@ -232,7 +241,7 @@ async def registration(t):
             await becomes(None, lambda: tried(t, name, "new & secret"))
             t.user()["password"] = "new & secret"
         async with t.rule("another's password, no password: refused", "XEP-0077 3.3"):
-            answer = await a.iq("set", f"<query xmlns='{REGISTER}'><username>{t.user(1)['jid'].partition('@')[0]}</username><password>hacked</password></query>", to=t.domain)
+            answer = await a.iq("set", f"<query xmlns='{REGISTER}'><username>{t.user(1)['jid'].partition('@')[0]}</username><password>not my own</password></query>", to=t.domain)
             assert answer.get("type") == "error", show(answer)
             refused(await a.iq("set", f"<query xmlns='{REGISTER}'><username>{name}</username><password/></query>", to=t.domain), "bad-request", "not-acceptable")
         async with t.rule("remove with other elements: bad-request", "XEP-0077 3.2"):

@@ -81,8 +81,8 @@ async def discovered(t):
         assert not missing, missing
     async with t.rule("nothing is advertised twice", "XEP-0030 3.1"):
         assert len(set(features(domain))) == len(features(domain)) and len(set(identities(domain))) == len(identities(domain)), show(domain)
-    async with t.rule("what is off or missing is not advertised: register, upload, rooms", "what is advertised is there, and nothing else"):
-        wrong = [f for f in features(domain) if re.search(r"iq:register|http:upload|/muc", f)]
+    async with t.rule("what is off or missing is not advertised: upload, rooms", "what is advertised is there, and nothing else"):
+        wrong = [f for f in features(domain) if re.search(r"http:upload|/muc", f)]
         assert not wrong, wrong
     account = await info(a, a.bare)
     async with t.rule("the own bare JID is account/registered with its features", "XEP-0030 8"):

@@ -135,7 +135,7 @@ async def measure(node: Node, slapd: Slapd, size: Size) -> None:
     # The new interval applies from the end of the next synchronization, so (c) precedes (b) and determines when (b) starts.
     node.configure(groups_interval=f"{INTERVAL}s")
     meter = Meter(node)
-    node.muster("ldap", "sync")
+    node.muster("ldap", "sync-groups")
     ended = await node.groups_synchronized(meter.begun)
     reread = (ended - meter.begun, meter.usage())
 

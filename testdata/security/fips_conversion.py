@@ -75,7 +75,7 @@ class Conversion:
         await until(lambda: sum(bool(node.get("voter")) for node in self.cluster.replication()["nodes"]) == 3, LIMIT, "three voters")
         self.muster("secret", "set", "turn", stdin=TURN_SECRET)
         self.muster("settings", "set", "components.domains", COMPONENT)
-        self.muster("backup", "create", self.home / "old.mbk")
+        self.muster("backup", "create", "--no-files", self.home / "old.mbk")  # the release's backup has no uploaded files
         expect("fips_module" not in self.status() and not self.converted(), "the status claims FIPS mode")
 
     async def convert(self) -> None:
@@ -151,7 +151,7 @@ class Conversion:
 
     async def backups(self) -> None:
         """backups restore in both modes, and a new cluster is created"""
-        self.muster("backup", "create", self.home / "fips.mbk")
+        self.muster("backup", "create", "--no-files", self.home / "fips.mbk")
         expect((self.home / "fips.mbk").read_bytes().startswith(b"MUSTERBK\x03"), "the backup does not have the FIPS format")
         self.cluster.close()
         self.cluster.muster("new", "cluster", "init", "--domain", DOMAIN)
