@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"text/tabwriter"
 	"time"
@@ -20,8 +21,18 @@ func newTable(out io.Writer, head ...string) *table {
 	return t
 }
 
-func (t *table) row(cells ...string) { fmt.Fprintln(t.w, strings.Join(cells, "\t")) }
-func (t *table) flush() error        { return t.w.Flush() }
+// maxAligned is the length in bytes beyond which a cell and the rest of its row are not aligned, so that they do not
+// widen the other rows.
+const maxAligned = 160
+
+func (t *table) row(cells ...string) {
+	if long := slices.IndexFunc(cells, func(cell string) bool { return len(cell) > maxAligned }); long >= 0 {
+		cells = slices.Concat(cells[:long], []string{strings.Join(cells[long:], "  ")})
+	}
+	fmt.Fprintln(t.w, strings.Join(cells, "\t"))
+}
+
+func (t *table) flush() error { return t.w.Flush() }
 
 // printJSON writes v as indented JSON.
 func printJSON(out io.Writer, v any) error {
