@@ -157,7 +157,7 @@ try {
   assert.doesNotMatch(nextHolder.log, /fire is out|burns again/);
   assert.doesNotMatch(otherAsker.log, /Printer|Scanner|Bring water|fire is out|burns again/);
   assert.doesNotMatch(await asker.received(), /salary/);
-  assert.equal(muster("audit", "list", "--limit", "500").match(new RegExp(`duty\\.(take|hand-over).*${duty}`, "g")).length, 3);
+  assert.equal(muster("audit", "list", duty).match(new RegExp(`duty\\.(take|hand-over).*${duty}`, "g")).length, 3);
   ok("no former holder or other asker has received a question, and the takeovers are audited");
 } catch (e) {
   complain(e.stack);

@@ -104,10 +104,10 @@ function DutiesDialog() {
       <ul class="duties">
         {duties.map((duty) => (
           <li key={duty.jid} data-key={duty.jid}>
-            <header>
+            <div class="title-row">
               <div><h3 id={`duty-${duty.id}`}><a href={link(duty.jid)} onClick={show(duty)}>{duty.name}</a></h3><p class="mute" role="status">{holdersLine(duty)}</p></div>
               <button type="button" class="button small" data-do="duty-write" aria-describedby={`duty-${duty.id}`} onClick={action(() => writeTo(s, duty))}>{tr`Ask a question`}</button>
-            </header>
+            </div>
             {duty.member && <ShiftControls s={s} duty={duty} />}
             {s.duties.holds(duty) && <OpenConversations duty={duty} />}
           </li>

@@ -62,10 +62,10 @@ function Entry({ contact }: { contact: PersonalContact }) {
   const deskPhone = !s.calls.softphone.usable && s.commands.offers('callcontrol.call'); // otherwise the softphone's dialog offers it
   return (
     <li>
-      <header>
+      <div class="title-row">
         <span><b class="clip">{name}</b><small class="clip">{[fields.company, fields.uri, ...groups].filter(Boolean).join(' · ')}</small></span>
         <Tool icon="pen" label={tr`Edit ${name}`} data-do="edit-personal" onClick={() => openDialog(<ContactForm contact={contact} />)} />
-      </header>
+      </div>
       <div class="personal-ways">
         {numbers.map(({ label, number }) => <>
           <a class="button small" href={telURL(number)} onClick={offerCall(s, number, name)}><Icon name="phone" />{label} {number}</a>
