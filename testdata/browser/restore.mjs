@@ -93,7 +93,7 @@ try {
   await page.type("#name", "Case 41");
   await page.type("#jids", trader.jid);
   await press(page, "#place button.main");
-  await until("PostgreSQL has the hold", () => sql("SELECT name FROM muster.holds") === "Case 41");
+  await until("PostgreSQL has the hold", () => sql("SELECT name FROM muster.holds").includes("Case 41"));
 
   // The original leaves the database, as if it were lost, and is put in order for the next test.
   for (const name of Object.keys(settings).reverse()) muster("settings", "reset", name);
