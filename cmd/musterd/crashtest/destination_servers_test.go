@@ -72,7 +72,7 @@ func (g *growth) minioDestination(n *node) destination {
 			}
 			locks[path.Base(o.Key)] = *until
 			written[path.Base(o.Key)] = o.LastModified
-			if strings.HasSuffix(o.Key, ".mbk.txt") {
+			if strings.HasSuffix(o.Key, ".mbk.txt") && o.Size > 0 { // that of a single-file backup lists only uploaded files
 				index = max(index, o.Key)
 			}
 		}
