@@ -60,7 +60,20 @@ func (d *device) checkBounce(t *token) {
 		w.count("excused: error repeated after a failover")
 		return
 	}
+	if len(earlier) == 1 && t.sentAfterLogin && w.recipientRenamed(t) {
+		w.count("excused: an error for each of two transmissions")
+		return
+	}
 	w.violate("loss.repeat", "%v received two errors for %v", d, t)
+}
+
+// recipientRenamed reports whether an account has given up the name of a chat's recipient since the chat was sent.
+func (w *world) recipientRenamed(t *token) bool {
+	since, now := w.versions[t.first:], w.versions[len(w.versions)-1]
+	return slices.ContainsFunc(w.accounts, func(a *account) bool {
+		hadName := since.any(func(f facts) bool { return f.name(a) == t.to })
+		return hadName && now.name(a) != "" && now.name(a) != t.to
+	})
 }
 
 // checkChatOrder checks that the messages of one session arrive in the order in which it sent them (RFC 6120 section 10.1).

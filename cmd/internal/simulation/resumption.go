@@ -207,6 +207,7 @@ func (d *device) catchUp() {
 	}
 	for _, o := range u.messages {
 		d.w.count("messages sent again after a login")
+		o.token.sentAfterLogin = true
 		d.send(o.xml, o.token)
 	}
 }

@@ -27,6 +27,7 @@ type token struct {
 	index       uint64 // the main cluster's message log had it by this index
 
 	resent         bool // after a resumption
+	sentAfterLogin bool // again, in a new session
 	bounced        bool
 	delivered      bool // to a client of its recipient, other than from the archive
 	arrived        int  // like end, for its arrival in the other cluster
