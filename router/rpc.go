@@ -60,12 +60,19 @@ func (r *Router) CallWithRetryFlag(ctx context.Context, to jid.JID, method strin
 	return r.callWithRetries(ctx, rpc{to: to, method: method}, body)
 }
 
+// CallWhenCurrent is like Call, but the handler runs only once its node has applied as much of the control log as this
+// node has now.
+func (r *Router) CallWhenCurrent(ctx context.Context, to jid.JID, method string, body []byte) ([]byte, error) {
+	return r.callWithRetries(ctx, rpc{to: to, method: method, index: r.state.Index()}, func(bool) []byte { return body })
+}
+
 // rpc is a request to an actor or a node.
 type rpc struct {
 	to       jid.JID // zero: the node itself
 	method   string
 	body     []byte
 	urgent   bool
+	index    uint64        // of the control log; the actor's node must have applied it
 	caller   *Ctx          // nil outside an actor
 	maxDelay time.Duration // limits the wait for a worker; zero: no limit
 }
@@ -113,7 +120,7 @@ func (r *Router) callOnce(ctx context.Context, q rpc) callResponse {
 		return callResponse{lost: true}
 	case here:
 		r.count.calls.Add(1)
-		r.callLocal(q, 0, func(a callResponse) { ch <- a }).runHere(nil) // run the target actor on this goroutine, which would otherwise only wait for the response
+		r.callLocal(q, q.index, func(a callResponse) { ch <- a }).runHere(nil) // run the target actor on this goroutine, which would otherwise only wait for the response
 	case elsewhere:
 		return r.callPeer(ctx, home, q)
 	}
@@ -126,7 +133,7 @@ func (r *Router) callPeer(ctx context.Context, home cluster.Home, q rpc) callRes
 	r.count.calls.Add(1)
 	id := r.calls.add(home.Node, q.urgent, ch)
 	defer r.calls.drop(id)
-	if err := r.sendFrame(home.Node, frame.KindCall, frame.Call{Epoch: home.Epoch, ID: id, To: q.to, Method: q.method, Body: q.body}.Encode(), false); err != nil {
+	if err := r.sendFrame(home.Node, frame.KindCall, frame.Call{Epoch: max(home.Epoch, q.index), ID: id, To: q.to, Method: q.method, Body: q.body}.Encode(), false); err != nil {
 		return callResponse{err: err}
 	}
 	return r.awaitResponse(ctx, ch, q.method)

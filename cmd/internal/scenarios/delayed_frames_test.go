@@ -214,3 +214,35 @@ func TestIsolatedNodeHandsOnWhatWasSaid(t *testing.T) {
 		}
 	})
 }
+
+// TestRoomChangeWithLaggingHome: a client that learns of an administrator's change finds it in the room.
+func TestRoomChangeWithLaggingHome(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 3)
+		defer w.close()
+		w.settle()
+		room := roomAt(t, w, 3)
+		w.addUser("alice", false)
+		w.addUser("bob", false)
+		w.step("home bob 2")
+		bob := w.loginAt(2, "bob/x")
+		change := func(operation string, fields ...string) {
+			time.AfterFunc(time.Second, w.lagControlLog(3))
+			w.do(operation, append(fields, "room="+room.String()))
+		}
+
+		change("room.create", "owner=alice@"+domain, "members_only=true")
+		bob.send(fmt.Sprintf("<iq type='get' id='i' to='%s'><query xmlns='%s'/></iq>", room, stanza.NSDiscoInfo))
+		time.Sleep(2 * time.Second)
+		if got := bob.take(); len(got) != 1 || got[0].IsError() {
+			t.Errorf("the new room answers %v", got)
+		}
+
+		change("room.affiliation", "jid=bob@"+domain, "affiliation=member")
+		knock(bob, room)
+		time.Sleep(2 * time.Second)
+		if !bobIsIn(t, w, room) {
+			t.Errorf("the new member gets %v", bob.take())
+		}
+	})
+}

@@ -240,5 +240,5 @@ func (f *Feature) changePosters(ctx context.Context, op string, q *roomsapi.Room
 	if len(change.Posters) == 0 {
 		return room, fault.New(fault.BadRequest, op, "users", textNoPosters.Text())
 	}
-	return room, f.r.Propose(ctx, state.SetEntry(change))
+	return room, f.change(ctx, change)
 }

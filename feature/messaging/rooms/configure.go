@@ -29,15 +29,7 @@ func (f *Feature) opConfigure(ctx context.Context, q *roomsapi.RoomConfigure) (*
 	if err := checkAnnouncements(f.r.State(), cfg); err != nil {
 		return nil, err
 	}
-	if err := f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent))})); err != nil {
-		return nil, err
-	}
-	if !cfg.Persistent { // a room deletes itself when it starts empty
-		ctx, cancel := context.WithTimeout(ctx, askTime)
-		defer cancel()
-		_, _ = f.r.Call(ctx, room, askWake, nil) // else at the next request
-	}
-	return &roomsapi.Done{}, nil
+	return &roomsapi.Done{}, f.change(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent))})
 }
 
 // configurationLoss implements operation.Assess.

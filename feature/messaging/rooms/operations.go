@@ -199,8 +199,29 @@ func (f *Feature) opCreate(ctx context.Context, q *roomsapi.RoomNew) (*roomsapi.
 		return nil, err
 	}
 
-	return &roomsapi.Done{}, f.create(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent)),
-		People: []state.Person{{JID: owner.Bare().String(), Affiliation: state.Owner}}})
+	people := []state.Person{{JID: owner.Bare().String(), Affiliation: state.Owner}}
+	if err := f.create(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent)), People: people}); err != nil {
+		return nil, err
+	}
+	f.awaitRoom(ctx, room)
+	return &roomsapi.Done{}, nil
+}
+
+// change commits an administrator's change, and waits until the room has it.
+func (f *Feature) change(ctx context.Context, ch state.Change) error {
+	if err := f.r.Propose(ctx, state.SetEntry(ch)); err != nil {
+		return err
+	}
+	f.awaitRoom(ctx, ch.Room)
+	return nil
+}
+
+// awaitRoom starts a room, and waits until its node has caught up with this one. A user who is invited next would
+// otherwise be refused by the old state. An empty temporary room deletes itself.
+func (f *Feature) awaitRoom(ctx context.Context, room jid.JID) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	_, _ = f.r.CallWhenCurrent(ctx, room, askWake, nil) // the change is committed in any case
 }
 
 func (f *Feature) opDestroy(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.Done, error) {
@@ -263,7 +284,7 @@ func (f *Feature) opAffiliation(ctx context.Context, q *roomsapi.RoomAffiliation
 		}
 	}
 
-	if err := f.r.Propose(ctx, state.SetEntry(change)); err != nil {
+	if err := f.change(ctx, change); err != nil {
 		return nil, err
 	}
 	for _, who := range added {
@@ -312,5 +333,5 @@ func (f *Feature) opFederation(ctx context.Context, q *roomsapi.RoomFederation) 
 		return nil, err
 	}
 	open := q.Access == "open"
-	return &roomsapi.Done{}, f.r.Propose(ctx, state.SetEntry(state.Change{Room: room, Federated: &open}))
+	return &roomsapi.Done{}, f.change(ctx, state.Change{Room: room, Federated: &open})
 }
