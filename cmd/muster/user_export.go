@@ -122,6 +122,7 @@ type line struct {
 	out   io.Writer // nil: quiet
 	count int
 	shown time.Time
+	width int // of the longest text so far
 }
 
 func newLine(a *app, quiet bool) *line {
@@ -136,12 +137,14 @@ func (l *line) next() int { l.count++; return l.count }
 func (l *line) show(text string) {
 	if l.out != nil && time.Since(l.shown) > 200*time.Millisecond {
 		l.shown = time.Now()
-		fmt.Fprintf(l.out, "\r%s ", text)
+		l.width = max(l.width, len(text))
+		fmt.Fprintf(l.out, "\r%-*s ", l.width, text)
 	}
 }
 
+// end erases the line, whose last count may be outdated.
 func (l *line) end() {
 	if l.out != nil && !l.shown.IsZero() {
-		fmt.Fprintln(l.out)
+		fmt.Fprintf(l.out, "\r%*s\r", l.width, "")
 	}
 }
