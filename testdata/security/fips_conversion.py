@@ -12,6 +12,8 @@ import socket
 import ssl
 import sys
 import tempfile
+import urllib.parse
+import urllib.request
 from pathlib import Path
 from typing import Any
 from xml.etree.ElementTree import Element
@@ -23,6 +25,7 @@ from restored_cluster import DOMAIN, HANG, RestoredCluster, free_addresses
 LIMIT = HANG / SLACK
 COMPONENT = f"tickets.{DOMAIN}"
 TURN_SECRET = "short"
+UPLOAD = "urn:xmpp:http:upload:0"
 REFUSED = "not available in FIPS mode"
 
 
@@ -51,6 +54,7 @@ class Conversion:
     def __init__(self, cluster: RestoredCluster) -> None:
         self.cluster = cluster
         self.home = cluster.home
+        self.paths: dict[str, str] = {}  # of the download URLs, by file name
         taken = {address for node in cluster.nodes for address in node["addresses"].values()}
         free = (address for address in free_addresses() if address not in taken)
         self.sip, self.component = next(free), next(free)
@@ -68,14 +72,41 @@ class Conversion:
     def converted(self) -> list[str]:
         return sorted(node["name"] for node in self.status()["nodes"] if node["version"].endswith("+fips"))
 
+    def transfer(self, method: str, path: str, content: bytes | None = None) -> bytes:
+        """Sends an HTTPS request to the address of n1, which the restored nodes have too."""
+        request = urllib.request.Request(f"https://{self.cluster.node('n1')['addresses']['https']}{path}", content, method=method)
+        with urllib.request.urlopen(request, timeout=HANG, context=ssl.create_default_context(cafile=self.home / "cert.pem")) as response:
+            return bytes(response.read())
+
+    async def upload(self, name: str) -> None:
+        """Uploads a file that contains its name (XEP-0363)."""
+        alice = Person(self.cluster, self.cluster.data["users"][0])
+        await alice.arrive("n1", LIMIT)
+        request = alice.make_iq_get(ito=f"upload.{DOMAIN}")
+        request.append(Element(f"{{{UPLOAD}}}request", filename=name, size=str(len(name))))
+        slot = (await request.send(timeout=HANG)).xml
+        put, get = (urllib.parse.urlsplit(slot.find(f".//{{{UPLOAD}}}{tag}").get("url")) for tag in ("put", "get"))
+        self.transfer("PUT", put._replace(scheme="", netloc="").geturl(), name.encode())
+        self.paths[name] = get.path
+        await alice.leave()
+
+    def back_up(self, file: str) -> None:
+        """Requires a backup that lacks only the files of the release's backup, which has none of their content."""
+        inherited = len(json.loads(self.muster("file", "list", "--json"))["files"]) - len(self.paths)
+        try:
+            self.muster("backup", "create", self.home / file)
+        except RuntimeError as error:
+            expect(f"can be restored, but lacks {inherited} uploaded files" in str(error), str(error))
+
     async def prepare(self) -> None:
-        """an ordinary cluster stores a secret and writes a backup"""
+        """an ordinary cluster stores a secret and a file, and writes a backup"""
         set_mode(False)
         self.cluster.restore()
         await until(lambda: sum(bool(node.get("voter")) for node in self.cluster.replication()["nodes"]) == 3, LIMIT, "three voters")
         self.muster("secret", "set", "turn", stdin=TURN_SECRET)
         self.muster("settings", "set", "components.domains", COMPONENT)
-        self.muster("backup", "create", "--no-files", self.home / "old.mbk")  # the release's backup has no uploaded files
+        await self.upload("ordinary.txt")
+        self.back_up("old.mbk")
         expect("fips_module" not in self.status() and not self.converted(), "the status claims FIPS mode")
 
     async def convert(self) -> None:
@@ -151,7 +182,8 @@ class Conversion:
 
     async def backups(self) -> None:
         """backups restore in both modes, and a new cluster is created"""
-        self.muster("backup", "create", "--no-files", self.home / "fips.mbk")
+        await self.upload("fips.txt")
+        self.back_up("fips.mbk")
         expect((self.home / "fips.mbk").read_bytes().startswith(b"MUSTERBK\x03"), "the backup does not have the FIPS format")
         self.cluster.close()
         self.cluster.muster("new", "cluster", "init", "--domain", DOMAIN)
@@ -163,6 +195,8 @@ class Conversion:
             self.cluster.start(name)
             users = self.cluster.muster(name, "user", "list")
             expect("alice" in users and ("dave" in users) == (file == "fips.mbk"), f"{name}: {users}")
+            for uploaded in self.paths if file == "fips.mbk" else ["ordinary.txt"]:
+                expect(self.transfer("GET", self.paths[uploaded]) == uploaded.encode(), f"{name}: {uploaded} has other content")
             self.cluster.kill(name)
 
     async def no_panic(self) -> None:
