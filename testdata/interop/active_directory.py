@@ -165,7 +165,7 @@ class Bank:
         self.samba.modify(group_dn("floor"), "delete", "member", USERS["leo"])
         await eventually(lambda: "leo" not in self.members("desk-fx"), "a scheduled synchronization removes leo")
         # A node compiles its walls after it has applied the change.
-        await eventually(lambda: all(c["allowed"] for c in self.node.json("wall", "test", jid("leo"), jid("rita"))["checks"]), "the wall releases leo")
+        await eventually(lambda: "sides" not in self.node.json("wall", "test", jid("leo"), jid("rita")), "the wall releases leo")
         await self.clients["leo"].say(self.clients["rita"], "after the removal")
         await self.rejected("tara", "rita")
 
