@@ -102,6 +102,11 @@ func setSite(tx *fsm.Tx, e *log.Entry, body *clusterpb.Site) error {
 	return nil
 }
 
+// ApartFrom reports whether two nodes are known to be in different sites.
+func (n Node) ApartFrom(other Node) bool {
+	return n.Site != "" && other.Site != "" && other.Site != n.Site
+}
+
 // borrowable returns the possible backup nodes for a node that is alone in its redundancy group. It returns the nodes
 // in other sites (data centers) if there are any, and otherwise all other nodes. Witnesses are left out, because they
 // serve no clients.
@@ -112,7 +117,7 @@ func borrowable(r fsm.Reader, n Node) []Node {
 			continue
 		}
 		all = append(all, other)
-		if n.Site != "" && other.Site != "" && other.Site != n.Site {
+		if n.ApartFrom(other) {
 			remote = append(remote, other)
 		}
 	}

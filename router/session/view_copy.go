@@ -65,7 +65,8 @@ func (s *Session) endCopy() {
 	s.copy = viewCopy{}
 }
 
-// followKeeper chooses a keeper if the session has none that is up. The caller must hold the s.out mutex.
+// followKeeper chooses a keeper if the session has none that is up, if possible in another site. The caller must hold
+// the s.out mutex.
 func (s *Session) followKeeper() {
 	if s.t.isUp(s.copy.keeper) {
 		return
@@ -74,7 +75,7 @@ func (s *Session) followKeeper() {
 	s.copy = viewCopy{wanted: true}
 	s.openGate(s.gate.added)
 	if nodes := s.successors(); len(nodes) > 0 {
-		s.copy.keeper = nodes[0]
+		s.copy.keeper = nodes[max(slices.IndexFunc(nodes, s.t.inOtherSite), 0)]
 		s.queueCopy()
 	}
 }

@@ -109,3 +109,41 @@ func (w *world) mustMessage(e *log.Entry) {
 		w.t.Fatalf("%v: %v, %v", e.Kind, err, res)
 	}
 }
+
+// TestSiteLoss: one site has a room and its successor, and an occupant's session and home node.
+func TestSiteLoss(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		w := newCluster(t, 4)
+		defer w.close()
+		for node, site := range []string{"west", "east", "east", "west"} {
+			w.must(cluster.SiteEntry(uint32(node+1), site))
+		}
+		w.settle()
+		var room jid.JID
+		for i, home, next := 0, uint32(0), uint32(0); home != 3 || next != 2; i++ {
+			room = jid.JID{Local: fmt.Sprint("room", i), Domain: "conference." + domain}
+			home, _ = w.router.ServiceHome(room)
+			next, _ = w.router.ServiceBackup(room)
+		}
+
+		for _, step := range []string{"users alice bob", "home alice 1", "home bob 2"} {
+			w.step(step)
+		}
+		w.login("alice/x").send("<presence/>")
+		enter(w, room, "alice/x")
+		bob := w.deviceAt(3, "bob/x")
+		bob.send(fmt.Sprintf("<presence to='%s/bob'><x xmlns='%s'/></presence>", room, stanza.NSMUC))
+		time.Sleep(5 * time.Second)
+
+		w.die(2)
+		w.step("kill 3")
+		w.down(2)
+		if err := bob.move(4); err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Minute)
+		if got := fmt.Sprint(occupantsOf(t, w, room), leavesSeen(w, room)); got != "[alice:moderator bob:participant] 0" {
+			t.Errorf("the occupants, and the leaves that alice saw: %s", got)
+		}
+	})
+}

@@ -95,14 +95,21 @@ type backupNode struct {
 	incarnation uint64
 }
 
-// chooseBackup returns the node that would run the room without this one. During a rolling restart, that can be one
-// that takes no rooms yet.
+// chooseBackup returns the node that would run the room without this site, or else without this node. During a rolling
+// restart, that can be one that takes no rooms yet.
 func (r *room) chooseBackup(c *router.Ctx) backupNode {
+	self, _ := cluster.NodeByID(c.State(), r.f.r.Node())
+	successor := func(lost func(cluster.Node) bool) (uint32, bool) {
+		next, ok := cluster.PlacementOf(slices.DeleteFunc(cluster.Nodes(c.State()), lost)).Home(r.jid.String())
+		return next.Node, ok
+	}
+
 	node, ok := r.f.r.ServiceBackup(r.jid)
+	if self.Site != "" {
+		node, ok = successor(func(n cluster.Node) bool { return !self.ApartFrom(n) })
+	}
 	if !ok {
-		others := slices.DeleteFunc(cluster.Nodes(c.State()), func(n cluster.Node) bool { return n.ID == r.f.r.Node() })
-		next, _ := cluster.PlacementOf(others).Home(r.jid.String())
-		node = next.Node
+		node, _ = successor(func(n cluster.Node) bool { return n.ID == r.f.r.Node() })
 	}
 	return backupNode{node, r.startOf(c, node)}
 }
