@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/feature/contacts/blocking/reach"
@@ -39,7 +40,7 @@ func (f *Feature) direct(c *router.Ctx, p *stanza.Packet) {
 		return
 	}
 
-	value := directedValue(c, p, *n)
+	value := tenureOf(c, p.To) + directedValue(c, p, *n)
 	startsLookUp := first && f.follows(c.Session, p.To)
 	if startsLookUp || isLookUp(before) {
 		value = lookUpPrefix + value
@@ -67,6 +68,20 @@ func directedValue(c *router.Ctx, p *stanza.Packet, recipients int) string {
 		return "on"
 	}
 	return "=" + string(p.Inner)
+}
+
+// tenureOf tells apart the accounts that have had a local JID. It precedes the value of directedAttr, and is empty for
+// the first account, or if there is none.
+func tenureOf(c *router.Ctx, to jid.JID) string {
+	if !c.Router().IsUser(to.Bare()) {
+		return ""
+	}
+
+	released := user.ReleaseOf(c.State(), to.Bare().String()).Index
+	if released == 0 {
+		return ""
+	}
+	return strconv.FormatUint(released, 10) + " "
 }
 
 type directedKey struct{}
@@ -164,12 +179,12 @@ func (f *Feature) repeatTo(c *router.Ctx, at *router.Attached, to jid.JID) {
 }
 
 // restoreDirected repeats a session's directed presence to local users after a crash. They have dropped it if the session
-// has lapsed, or if they resumed first. It omits a JID that may have passed to another account.
+// has lapsed, or if they resumed first. It omits a JID that has passed to another account since.
 func (f *Feature) restoreDirected(c *router.Ctx) {
 	at, r := c.Session, c.Router()
-	at.Attrs(directedAttr, func(key, _ string) {
+	at.Attrs(directedAttr, func(key, value string) {
 		to, err := jid.Parse(key[len(directedAttr):])
-		if err != nil || !r.IsUser(to.Bare()) || user.ReleaseOf(c.State(), to.Bare().String()).Index != 0 {
+		if err != nil || !r.IsUser(to.Bare()) || !strings.HasPrefix(strings.TrimPrefix(value, lookUpPrefix), tenureOf(c, to)) {
 			return
 		}
 		if reach.Of(c).Check(r, reach.TagOf(at).Active, to, state.PresenceOut) == reach.None {

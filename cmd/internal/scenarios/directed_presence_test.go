@@ -54,3 +54,34 @@ func playSleep(bob *watchingClient, script string) {
 	}
 	bob.apply(0)
 }
+
+// TestDirectedPresenceToReusedJID: after the sender's crash, only the account that had the presence gets it again.
+func TestDirectedPresenceToReusedJID(t *testing.T) {
+	for name, sameAccount := range map[string]bool{"reused before": true, "reused afterwards": false} {
+		t.Run(name, func(t *testing.T) {
+			withUsers(t, 3, func(t *testing.T, w *world) {
+				recreate := func() *client {
+					w.steps("delete dog", "wait 1m", "users dog", "home dog 1")
+					dog := w.login("dog/desk")
+					dog.send("<presence/>")
+					return dog
+				}
+				w.steps("users cat dog", "home cat 2")
+				dog, cat := recreate(), w.managedAt(2, "cat", "desk")
+				cat.send("<presence to='dog@example.com'/>")
+				time.Sleep(time.Second)
+				if !sameAccount {
+					dog = recreate()
+				}
+
+				w.steps("kill 2", "wait 1m")
+				dog.take()
+				cat.resume(3)
+				time.Sleep(5 * time.Second)
+				if got := dog.lastFrom("cat@example.com/desk"); (got != nil && got.Type == "") != sameAccount {
+					t.Errorf("dog gets %v", got)
+				}
+			})
+		})
+	}
+}
