@@ -26,6 +26,7 @@ self.addEventListener('activate', (event) => event.waitUntil((async () => {
 self.addEventListener('fetch', (event) => {
   const url = new URL(event.request.url);
   if (event.request.method !== 'GET' || url.origin !== location.origin || !url.pathname.startsWith(root)) return;
+  if (url.pathname === `${root}version`) return; // never cached, and Firefox logs a worker's failed fetch as an error of the page
   event.respondWith(fetch(event.request).catch(async (error) => {
     const kept = await caches.match(event.request, { ignoreSearch: true });
     if (kept) return kept;
