@@ -73,6 +73,7 @@ func TestUnconfirmedRestoreSendsNothingToPartners(t *testing.T) {
 			t.Errorf("only the request must fail: %v", refused)
 		}
 
+		time.AfterFunc(time.Second, w.lagControlLog(2, 3)) // one of them sends to bob
 		w.must(restore.ConfirmEntry())
 		time.Sleep(5 * time.Second)
 

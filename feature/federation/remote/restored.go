@@ -23,6 +23,9 @@ import (
 // exchangePause limits a node to 1,000 contacts per second after a confirmation.
 const exchangePause = time.Millisecond
 
+// askNothing is an RPC to a remote JID's actor that only responds.
+const askNothing = "remote.nothing"
+
 var errUnconfirmed = fault.New(fault.Unavailable, "remote.send", "",
 	"this cluster was restored from a backup, and sends nothing to other servers until an administrator confirms the restore")
 
@@ -34,6 +37,8 @@ func (f *Feature) withholds(t *router.Transport) bool {
 
 // followRestore resumes the queues when a restore is confirmed, and makes up for the presence that was withheld.
 func (f *Feature) followRestore(reg *router.Registry) {
+	reg.OnCall(askNothing, func(_ *router.Ctx, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
+
 	var due atomic.Bool
 	wake := jobs.NewSignal()
 	reg.Watch(restore.Table, func(fsm.Change) {
@@ -51,6 +56,14 @@ func (f *Feature) followRestore(reg *router.Registry) {
 	reg.Schedule(router.Job{Name: "federation/restored", Where: jobs.EveryNode, AfterRestore: true, Wake: wake, Step: step})
 }
 
+// awaitConfirmation waits until the node that sends to a remote JID has applied the confirmation. Until then, it would
+// drop the presence.
+func (f *Feature) awaitConfirmation(ctx context.Context, to jid.JID) {
+	ctx, cancel := context.WithTimeout(ctx, askTime)
+	defer cancel()
+	_, _ = f.r.CallWhenCurrent(ctx, to, askNothing, nil) // after a failure, the user's next presence makes up for it
+}
+
 // exchangePresence probes the federated contacts of this node's online users, and sends them those users' presence.
 // Peer clusters and SIP federation do that by themselves.
 func (f *Feature) exchangePresence(ctx context.Context) {
@@ -62,10 +75,15 @@ func (f *Feature) exchangePresence(ctx context.Context) {
 		return true
 	})
 
+	informed := map[uint32]bool{}
 	for u := range online {
 		for _, item := range roster.Items(f.r.State(), u) {
 			if f.r.Resolve(item.Contact).Transport != "s2s" {
 				continue
+			}
+			if node, _ := f.r.ServiceHome(item.Contact); !informed[node] {
+				f.awaitConfirmation(ctx, item.Contact)
+				informed[node] = true
 			}
 			if item.Sub.HasTo() {
 				f.r.RoutePacket(stanza.WithInner(stanza.KindPresence, stanza.TypeProbe, "", u, item.Contact, nil))
