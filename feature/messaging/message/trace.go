@@ -105,7 +105,7 @@ func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (step
 			}
 		}
 		if t != nil {
-			t.Steps = append(t.Steps, s)
+			t.Steps = withStep(t.Steps, s)
 		}
 	}
 
@@ -123,6 +123,18 @@ func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (step
 		out.Messages = append(out.Messages, *t)
 	}
 	return out
+}
+
+// withStep adds a later step, but puts a message's first acceptance before all others. The sender's home notes it when
+// the proposal returns, and the recipient's may have delivered the message from the log by then.
+func withStep(steps []tracing.TraceStep, s tracing.TraceStep) []tracing.TraceStep {
+	accepts := func(s tracing.TraceStep) bool { return s.What == tracing.Accepted }
+	if !accepts(s) || len(steps) == 0 || slices.ContainsFunc(steps, accepts) {
+		return append(steps, s)
+	}
+
+	s.At = steps[0].At
+	return slices.Insert(steps, 0, s)
 }
 
 // traceOfStep returns the message that a step names; nil if the query does not ask for it. Nodes also return the steps

@@ -1,7 +1,9 @@
 package message
 
 import (
+	"fmt"
 	"testing"
+	"time"
 
 	"muster/internal/model/tracing"
 	"muster/router/stanza"
@@ -22,5 +24,20 @@ func TestTraceTellsReportsFromMessages(t *testing.T) {
 		if got := kindOf(p); got != want {
 			t.Errorf("%s is %q, want %q", content, got, want)
 		}
+	}
+}
+
+func TestTraceBeginsWithAcceptance(t *testing.T) {
+	var steps []tracing.TraceStep
+	for i, what := range []string{tracing.Delivered, tracing.Accepted, tracing.Confirmed, tracing.Accepted} {
+		steps = withStep(steps, tracing.TraceStep{What: what, At: time.Unix(int64(i), 0)})
+	}
+
+	var got string
+	for _, s := range steps {
+		got += fmt.Sprintf("%d %s; ", s.At.Unix(), s.What)
+	}
+	if want := "0 accepted; 0 delivered; 2 confirmed; 3 accepted; "; got != want {
+		t.Errorf("the steps are %q, want %q", got, want)
 	}
 }
