@@ -217,13 +217,8 @@ func TestIsolatedNodeHandsOnWhatWasSaid(t *testing.T) {
 
 // TestRoomChangeWithLaggingHome: a client that learns of an administrator's change finds it in the room.
 func TestRoomChangeWithLaggingHome(t *testing.T) {
-	synctest.Test(t, func(t *testing.T) {
-		w := newCluster(t, 3)
-		defer w.close()
-		w.settle()
+	withUsers(t, 3, func(t *testing.T, w *world) {
 		room := roomAt(t, w, 3)
-		w.addUser("alice", false)
-		w.addUser("bob", false)
 		w.step("home bob 2")
 		bob := w.loginAt(2, "bob/x")
 		change := func(operation string, fields ...string) {

@@ -126,9 +126,7 @@ func TestSiteLoss(t *testing.T) {
 			next, _ = w.router.ServiceBackup(room)
 		}
 
-		for _, step := range []string{"users alice bob", "home alice 1", "home bob 2"} {
-			w.step(step)
-		}
+		w.steps("users alice bob", "home alice 1", "home bob 2")
 		w.login("alice/x").send("<presence/>")
 		enter(w, room, "alice/x")
 		bob := w.deviceAt(3, "bob/x")

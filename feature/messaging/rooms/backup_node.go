@@ -104,8 +104,11 @@ func (r *room) chooseBackup(c *router.Ctx) backupNode {
 		return next.Node, ok
 	}
 
-	node, ok := r.f.r.ServiceBackup(r.jid)
-	if self.Site != "" {
+	var node uint32
+	var ok bool
+	if self.Site == "" {
+		node, ok = r.f.r.ServiceBackup(r.jid)
+	} else {
 		node, ok = successor(func(n cluster.Node) bool { return !self.ApartFrom(n) })
 	}
 	if !ok {
