@@ -15,7 +15,7 @@ require (
 	github.com/coreos/go-oidc/v3 v3.22.0
 	github.com/crewjam/saml v0.6.5
 	github.com/dustin/go-humanize v1.1.0
-	github.com/emiago/sipgo v1.7.6
+	github.com/emiago/sipgo v1.8.1
 	github.com/evanw/esbuild v0.28.2
 	github.com/forPelevin/gomoji v1.4.1
 	github.com/go-asn1-ber/asn1-ber v1.5.8
@@ -27,7 +27,7 @@ require (
 	// raft v1.8.0 and raft-boltdb v2.3.1 disagree on go-metrics: v1.7.3 with go-metrics v0.5.4 builds
 	github.com/hashicorp/raft v1.7.3
 	github.com/hashicorp/raft-boltdb/v2 v2.3.1
-	github.com/icholy/digest v1.2.0
+	github.com/icholy/digest v1.2.1
 	github.com/jackc/pgx/v5 v5.14.1
 	github.com/minio/minio-go/v7 v7.4.1
 	github.com/mozillazg/go-pinyin v0.21.0
