@@ -494,10 +494,8 @@ func (m *Machine) commit(index uint64, batch *overlay) {
 }
 
 func appendNew(list []*Table, t *Table) []*Table {
-	for _, have := range list {
-		if have == t {
-			return list
-		}
+	if slices.Contains(list, t) {
+		return list
 	}
 	return append(list, t)
 }

@@ -1,5 +1,7 @@
 package fsm
 
+import "slices"
+
 // overlay is the read cache and write buffer that is used while one batch of log entries is applied. It reads each row
 // from the store at most once.
 type overlay struct {
@@ -104,8 +106,8 @@ func (o *overlay) accept() {
 
 // reject undoes the current log entry's writes. Writes of entries that were already accepted are kept.
 func (o *overlay) reject() {
-	for i := len(o.undo) - 1; i >= 0; i-- {
-		u := o.undo[i]
+	for _, u := range slices.Backward(o.undo) {
+
 		r := &o.rows[u.row]
 		if r.value, r.written = u.value, u.written; !u.written {
 			o.order = o.order[:len(o.order)-1]

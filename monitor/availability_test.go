@@ -19,8 +19,8 @@ func pair() HAFacts {
 	f := HAFacts{Now: haNow, Observer: 1, SilentAfter: 3 * time.Second, ServiceDelay: 10 * time.Second, AutoFallback: true,
 		FallbackDelay: time.Minute, FallbackRate: 500, Groups: []cluster.Group{{Name: "g", Nodes: []uint32{1, 2}, HA: true}}}
 	for id := uint32(1); id <= 2; id++ {
-		f.Nodes = append(f.Nodes, HANode{Node: cluster.Node{ID: id, Name: fmt.Sprint("n", id), Group: "g", Up: true, Incarnation: 5,
-			Revision: uint64(id), Joined: ago(7200), Since: ago(3600)}, HA: true, Users: 1000, BackupNodes: []uint32{3 - id}, HealthySince: ago(3600)})
+		f.Nodes = append(f.Nodes, HANode{ID: id, Name: fmt.Sprint("n", id), Group: "g", Up: true, Incarnation: 5,
+			Revision: uint64(id), Joined: ago(7200), Since: ago(3600), HA: true, Users: 1000, BackupNodes: []uint32{3 - id}, HealthySince: ago(3600)})
 	}
 	return f
 }
@@ -262,7 +262,7 @@ func TestHealthyNodeTakesItsUsersBack(t *testing.T) {
 
 func TestCriticalDown(t *testing.T) {
 	service := func(name string, s State, reason string) ServiceStatus {
-		return ServiceStatus{Name: name, Health: Health{State: s, Reason: reason}}
+		return ServiceStatus{Name: name, State: s, Reason: reason}
 	}
 	for _, tt := range []struct {
 		name   string
@@ -292,7 +292,7 @@ func TestFallbackFollowsCapacity(t *testing.T) {
 	}{{1000, false, 27 * time.Second}, {40, false, 6 * time.Minute}, {40, true, 22 * time.Minute}} {
 		failover := &cluster.Failover{Away: cluster.Slots, Fallback: cluster.Automatic}
 		f := HAFacts{Now: haNow, FallbackRate: 500, LastStep: map[uint32]time.Time{},
-			Nodes: []HANode{{Node: cluster.Node{ID: 1, Up: true, Failover: failover}, HA: true, Users: users}}}
+			Nodes: []HANode{{ID: 1, Up: true, Failover: failover, HA: true, Users: users}}}
 
 		for backlog := 0; failover.Away > 0; f.Now = f.Now.Add(tick) {
 			backlog = max(backlog-c.capacity/2, 0)

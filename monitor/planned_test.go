@@ -30,8 +30,8 @@ func TestOnlyPlannedWorkIsExcused(t *testing.T) {
 	} {
 		now := time.Unix(1e9, 0)
 		f := HAFacts{Now: now, AutoFallback: true, FallbackDelay: time.Minute, FallbackRate: 500, Logs: []Quorum{{Missing: []string{"a"}}}, Nodes: []HANode{
-			{Node: cluster.Node{Name: "a", Since: now.Add(-30 * time.Second), Failover: &cluster.Failover{Cause: cluster.PeerShutdown}}},
-			{Node: cluster.Node{Name: "b"}},
+			{Name: "a", Since: now.Add(-30 * time.Second), Failover: &cluster.Failover{Cause: cluster.PeerShutdown}},
+			{Name: "b"},
 		}}
 		tc.change(&f, &f.Nodes[0])
 

@@ -8,7 +8,7 @@ import (
 
 func serving() ReadyFacts {
 	return ReadyFacts{Now: haNow, ClientService: "clients", Delay: 5 * time.Second, Logs: logs(three(), three()), ReadyElsewhere: true, Services: []ServiceStatus{
-		{Name: "router", Health: Health{State: Started, Since: ago(60)}}, {Name: "clients", Health: Health{State: Started, Since: ago(60)}}, {Name: "extra", Health: Health{State: Started}}}}
+		{Name: "router", State: Started, Since: ago(60)}, {Name: "clients", State: Started, Since: ago(60)}, {Name: "extra", State: Started}}}
 }
 
 func TestReady(t *testing.T) {

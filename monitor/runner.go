@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"slices"
 	"sync"
 	"time"
 
@@ -323,8 +324,8 @@ func (r *Runner) Stop(ctx context.Context) error {
 	}
 	r.cancel()
 	<-r.done
-	for i := len(r.units) - 1; i >= 0; i-- {
-		if err := r.stopAndWait(ctx, r.units[i]); err != nil {
+	for _, v := range slices.Backward(r.units) {
+		if err := r.stopAndWait(ctx, v); err != nil {
 			return err
 		}
 	}

@@ -14,7 +14,7 @@ func sitedFacts(sites string, voters ...int) HAFacts {
 	f := pair()
 	f.Nodes, f.Groups, f.CrossGroup = nil, nil, true
 	for i, site := range strings.Fields(sites) {
-		n := HANode{Node: cluster.Node{ID: uint32(i + 1), Name: fmt.Sprint("n", i+1), Site: strings.Trim(site, "-"), Witness: site == "w", Up: true, Incarnation: 5, NewestVersion: 5}}
+		n := HANode{ID: uint32(i + 1), Name: fmt.Sprint("n", i+1), Site: strings.Trim(site, "-"), Witness: site == "w", Up: true, Incarnation: 5, NewestVersion: 5}
 		if !n.Witness {
 			n.HA, n.Users, n.BackupNodes = true, 100, []uint32{uint32(i^1) + 1}
 		}

@@ -311,18 +311,14 @@ func (g *Group) start() error {
 	transfers := g.cfg.Mesh.Listen(transferStream(g.cfg.Name))
 	g.done.Go(func() { g.acceptSnapshots(transfers) })
 	for _, loop := range []func(){g.dispatch, g.watchLeadership, g.watchLeaderChanges, g.rpcServe, g.reconcileLoop, g.housekeep, g.saveWatermarksLoop, g.fetchWatermarks, g.receive, g.regainVote} {
-		g.done.Add(1)
-		go func() {
-			defer g.done.Done()
+		g.done.Go(func() {
 			loop()
-		}()
+		})
 	}
 	if alone {
-		g.done.Add(1)
-		go func() {
-			defer g.done.Done()
+		g.done.Go(func() {
 			g.checkSoleVoterLog()
-		}()
+		})
 	} else if reflect.DeepEqual(g.configured, soleVoter(g.cfg.NodeID)) && !g.Abstains() { // the only node need not wait for a leader
 		g.Campaign(g.raft.CurrentTerm())
 	}

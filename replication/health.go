@@ -155,11 +155,9 @@ func (g *Group) forEachMember(fn func(i int, m Member)) []Member {
 	members := g.members()
 	var wg sync.WaitGroup
 	for i, m := range members {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			fn(i, m)
-		}()
+		})
 	}
 	wg.Wait()
 	return members

@@ -3,6 +3,7 @@ package replication
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -223,9 +224,7 @@ func (g *Group) membershipState() membershipState {
 	s.voters, s.nonVoters = g.servers()
 	g.mu.Lock()
 	defer g.mu.Unlock()
-	for n, p := range g.peers {
-		s.peers[n] = p
-	}
+	maps.Copy(s.peers, g.peers)
 	for _, n := range slices.Concat(s.voters, s.nonVoters) {
 		if s.removalDelayed[n] = !s.isMember(n) && g.removalDelayed(n, s.now); !s.removalDelayed[n] {
 			delete(g.delayedRemovals, n)
@@ -323,9 +322,7 @@ func (g *Group) checkPeers() {
 		if m.ID == g.cfg.NodeID {
 			continue
 		}
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(g.ctx, peerCheckTimeout)
 			defer cancel()
 			reply, err := g.rpc.call(ctx, m.ID, "status", nil)
@@ -342,7 +339,7 @@ func (g *Group) checkPeers() {
 				upToDate, serves = l, serves && s
 			}
 			g.recordPeerCheck(m.ID, err == nil, upToDate, serves)
-		}()
+		})
 	}
 	wg.Wait()
 }

@@ -276,13 +276,11 @@ func (g *Group) send(batch []*proposal, urgent bool) {
 	default:
 		wait = func() applied { return g.forward(leader, record, len(entries), urgent) }
 	}
-	g.done.Add(1)
-	go func() {
-		defer g.done.Done()
+	g.done.Go(func() {
 		out := wait()
 		<-g.slots
 		distributeResults(batch, out)
-	}()
+	})
 }
 
 // distributeResults gives each proposal of a batch its part of the outcome.

@@ -39,7 +39,7 @@ func TestBouncesArePersisted(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
 				lost := message(stanza.TypeError, "alice/phone", "")
 				lost.ID, lost.From = "m0", addr("bob")
-				f := refusing{fakeRecorder{Recorded{Record: Record{Key: []byte("key")}, Resource: "phone", Handled: 1, Bounces: []*stanza.Packet{lost}}, new(atomic.Uint64)}, new(atomic.Int64)}
+				f := refusing{fakeRecorder{Recorded{Key: []byte("key"), Resource: "phone", Handled: 1, Bounces: []*stanza.Packet{lost}}, new(atomic.Uint64)}, new(atomic.Int64)}
 				g := newRig(t, 3, f)
 				defer g.close()
 				g.users(1, "alice")

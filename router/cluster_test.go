@@ -309,7 +309,7 @@ func TestAttachedTooLate(t *testing.T) {
 		g.down(2)
 		synctest.Wait()
 		n1.actors.get(addr("alice")).post(event{call: func(a *Actor) {
-			a.add(&attachRequest{node: 2, Attach: frame.Attach{Session: 1, Incarnation: inc, User: a.user, Presence: presence("", 0)}}, "late")
+			a.add(&attachRequest{node: 2, Session: 1, Incarnation: inc, User: a.user, Presence: presence("", 0)}, "late")
 		}})
 		synctest.Wait()
 		if n := n1.Stats().Attached; n != 2 {

@@ -2,6 +2,7 @@ package router
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 
 	"muster/router/stanza"
@@ -37,12 +38,7 @@ func every(fn func(c combination)) {
 // TestRoutingTable states each rule of the table on its own, as the RFC words it, and checks every combination by all of them.
 func TestRoutingTable(t *testing.T) {
 	is := func(s string, list ...string) bool {
-		for _, l := range list {
-			if s == l {
-				return true
-			}
-		}
-		return false
+		return slices.Contains(list, s)
 	}
 	rules := []struct {
 		name    string

@@ -83,7 +83,7 @@ func TestMessagesArePostponedWhileRecovering(t *testing.T) {
 }
 
 func TestBouncedMessageIsNotPostponedWithItsBatch(t *testing.T) {
-	at := &Attached{inputProgress: inputProgress{current: 6, input: message(stanza.TypeChat, "bob", "")}}
+	at := &Attached{current: 6, input: message(stanza.TypeChat, "bob", "")}
 	at.refusal = refusal{from: 5, messages: []event{{seq: 5, p: at.input}, {seq: 6, p: at.input}}}
 	simulateWith(t, 1, func(*Registry) {}, func(g *rig) {
 		(&Actor{r: g.nodes[1].r}).bounceInput(at, at.input)

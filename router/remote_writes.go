@@ -18,7 +18,7 @@ type RemoteWrite struct {
 // CallWrite is to Call what ProposeMessage is to a single proposal: once an attempt has an unknown outcome, it retries
 // until the outcome is known. If done receives a refusal or an error, the message was not stored. c must have a session.
 func (c *Ctx) CallWrite(call RemoteWrite, done func(c *Ctx, refusal []byte, err error)) {
-	w := &remoteWrite{RemoteWrite: call, write: write{c: c, from: c.from, input: c.Session.current}, respond: done}
+	w := &remoteWrite{RemoteWrite: call, c: c, from: c.from, input: c.Session.current, respond: done}
 	if c.Session.Repeated() {
 		w.setInDoubt()
 	}

@@ -29,7 +29,7 @@ func (s fakeRecorder) Flush(context.Context) error { return nil }
 
 func (s fakeRecorder) Of(uint32, uint64, uint64) []Recorded { return nil }
 func (s fakeRecorder) Lookup(id uint64) (Recorded, bool) {
-	return Recorded{Record: Record{Key: []byte("key")}, ID: id, Node: 2, User: addr("alice"), Claims: s.claims.Load()}, true
+	return Recorded{Key: []byte("key"), ID: id, Node: 2, User: addr("alice"), Claims: s.claims.Load()}, true
 }
 
 func (s fakeRecorder) Confirm(_ Progress, done func()) { go done() }
@@ -49,7 +49,7 @@ func (s fakeRecorder) Claim(_ *Ctx, _ Claim, done func(Recorded, error)) {
 // handled stanzas, both at the home node and elsewhere.
 func TestFailedResumeReportsHandledCount(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, 3, fakeRecorder{Recorded{Record: Record{Base: 10}, Resource: "desk", Handled: 17}, new(atomic.Uint64)})
+		g := newRig(t, 3, fakeRecorder{Recorded{Base: 10, Resource: "desk", Handled: 17}, new(atomic.Uint64)})
 		defer g.close()
 		g.users(1, "alice")
 		time.Sleep(time.Second)
@@ -81,7 +81,7 @@ func (g *rig) resume(node uint32, id uint64) *client {
 // withRecord runs fn on three nodes. alice has a recorded session and her home is node 1; bob is online there.
 func withRecord(t *testing.T, fn func(g *rig, bob *client)) {
 	synctest.Test(t, func(t *testing.T) {
-		g := newRig(t, 3, fakeRecorder{Recorded{Record: Record{Key: []byte("key")}, Resource: "phone", Handled: 1, Presence: presence("", 0)}, new(atomic.Uint64)})
+		g := newRig(t, 3, fakeRecorder{Recorded{Key: []byte("key"), Resource: "phone", Handled: 1, Presence: presence("", 0)}, new(atomic.Uint64)})
 		defer g.close()
 		g.users(1, "alice", "bob")
 		time.Sleep(time.Second)

@@ -151,9 +151,7 @@ func readWhileWriting(t *testing.T, buffer int) {
 	var done, applied atomic.Uint64
 	var wg sync.WaitGroup
 	for range 4 {
-		wg.Add(1)
-		go func() {
-			defer wg.Done()
+		wg.Go(func() {
 			var last uint64
 			check := func(how string, v []byte) {
 				if n := binary.BigEndian.Uint64(v); n < last {
@@ -170,7 +168,7 @@ func readWhileWriting(t *testing.T, buffer int) {
 				_ = db.Scan(key, []byte("counterz"), func(_, v []byte) bool { check("scan", v); return true })
 				runtime.Gosched() // or the writer waits for a time slice of each reader
 			}
-		}()
+		})
 	}
 	for i := range uint64(5000) {
 		op := fsm.Op{Key: key, Value: binary.BigEndian.AppendUint64(nil, i+1)}

@@ -8,6 +8,7 @@ package history
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -115,8 +116,8 @@ func (b *Book) Recent() []Visit {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	out := make([]Visit, 0, len(b.recent))
-	for i := len(b.recent) - 1; i >= 0; i-- {
-		out = append(out, b.recent[i])
+	for _, v := range slices.Backward(b.recent) {
+		out = append(out, v)
 	}
 	return out
 }

@@ -84,7 +84,7 @@ func printAllChanges(w io.Writer, all []backup.Undone) error {
 // wrapSubject breaks a subject into lines, so that one bulk change does not widen the whole table.
 func wrapSubject(subject string) (lines []string) {
 	const width = 60
-	for _, word := range strings.Fields(withoutControls(subject)) {
+	for word := range strings.FieldsSeq(withoutControls(subject)) {
 		if last := len(lines) - 1; last >= 0 && len(lines[last])+len(word) < width {
 			lines[last] += " " + word
 		} else {

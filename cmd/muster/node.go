@@ -136,8 +136,7 @@ func (c *nodeJoinCmd) token(a *app) (string, error) {
 		return a.readSecret("token")
 	}
 	token, _, err := readSecretFile(c.TokenFile)
-	var path *os.PathError
-	if errors.As(err, &path) {
+	if _, ok := errors.AsType[*os.PathError](err); ok {
 		return "", &fault.Error{Code: fault.NotFound, Op: "node.join", Subject: c.TokenFile, Text: "cannot read the token file " + c.TokenFile, Err: err}
 	}
 	return token, err

@@ -51,7 +51,7 @@ func TestTrialThatFails(t *testing.T) {
 		result any
 		status int
 	}{
-		{report{Sentence: operation.Sentence{Text: "It works."}}, 0},
+		{report{Text: "It works."}, 0},
 		{failure, failedStatus},
 		{struct{ Failed bool }{true}, 0},
 	} {

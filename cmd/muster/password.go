@@ -114,8 +114,7 @@ func readSecretFile(path string) (secret, literal string, err error) {
 func (a *app) passphrase(file string, isNew bool) (passphrase, older string, err error) {
 	if file != "" {
 		passphrase, older, err = readSecretFile(file)
-		var path *os.PathError
-		if errors.As(err, &path) {
+		if _, ok := errors.AsType[*os.PathError](err); ok {
 			err = &fault.Error{Code: fault.NotFound, Op: "passphrase", Subject: file, Text: "the passphrase file " + file + " cannot be read", Err: err}
 		}
 		if err == nil && passphrase == "" {

@@ -207,7 +207,7 @@ func portsPage(t *testing.T, p *page) {
 	p.paragraph("Open these ports in your firewalls. Listeners are configured in [`musterd.yaml`](configuration.md) and use TCP unless noted. All except `cluster.listen` can be set to `off`.")
 	p.table("Key", "Default", "Purpose")
 	section := ""
-	for _, line := range strings.Split(bootstrap.Example(), "\n") {
+	for line := range strings.SplitSeq(bootstrap.Example(), "\n") {
 		key, _, _ := strings.Cut(line, ":")
 		if m := listenerLine.FindStringSubmatch(line); m != nil {
 			p.row(code(section+"."+m[1]), code(m[2]), prose(m[3]))

@@ -261,7 +261,7 @@ func (q *questions) finish(conf bootstrap.Config, certificate *tls.Certificate) 
 		return err
 	}
 	if q.file.Configuration != "" {
-		if err := (&configApplyCmd{configFlags: configFlags{File: q.file.Configuration}}).Run(a); err != nil {
+		if err := (&configApplyCmd{File: q.file.Configuration}).Run(a); err != nil {
 			return err
 		}
 	}
@@ -323,5 +323,5 @@ func (q *questions) createAdministrator() error {
 	q.administrator = name
 	a := *q.a
 	a.in = strings.NewReader(password)
-	return (&userCreateCmd{User: name, Admin: true, secretFlags: secretFlags{Stdin: q.unattended()}}).Run(&a)
+	return (&userCreateCmd{User: name, Admin: true, Stdin: q.unattended()}).Run(&a)
 }

@@ -65,7 +65,7 @@ func (s *site) applyFile() error {
 }
 
 func (s *site) applySections(text string) error {
-	return (&configApplyCmd{configFlags: configFlags{File: s.file.path, text: text}}).Run(s.a)
+	return (&configApplyCmd{File: s.file.path, text: text}).Run(s.a)
 }
 
 func (s *site) applyAndTest(text string) error {

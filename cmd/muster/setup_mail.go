@@ -57,11 +57,12 @@ func (s *site) testAlarm() error {
 	}
 
 	if result.Failed {
-		cause := result.Text
+		var cause strings.Builder
+		cause.WriteString(result.Text)
 		for _, step := range result.Steps {
-			cause += "\n    " + step.Step + ": " + oneLine(step.Result)
+			cause.WriteString("\n    " + step.Step + ": " + oneLine(step.Result))
 		}
-		return fault.New(fault.Unavailable, "setup", "", cause)
+		return fault.New(fault.Unavailable, "setup", "", cause.String())
 	}
 
 	s.say("The server accepted a test alarm. Check that it arrives.")

@@ -85,25 +85,26 @@ func (s *site) savedNode(old string) (string, error) {
 	_ = yaml.Unmarshal([]byte(old), &earlier) // the defaults remain
 
 	host, _, _ := net.SplitHostPort(s.conf.ClusterAdvertise)
-	text := "\n# This node. Without these keys, setup uses the machine's host name and a temporary certificate.\n" +
-		yamlLine("", "host", host) + yamlLine("", "name", s.conf.Name)
+	var text strings.Builder
+	text.WriteString("\n# This node. Without these keys, setup uses the machine's host name and a temporary certificate.\n" +
+		yamlLine("", "host", host) + yamlLine("", "name", s.conf.Name))
 	optional := [][2]string{{"site", cmp.Or(s.Site, earlier.Site)}}
 	if s.conf.Cert != relativeTo(s.a.config, temporaryCert) {
 		optional = append(optional, [2]string{"certificate", s.conf.Cert}, [2]string{"key", s.conf.Key})
 	}
 	for _, setting := range own {
 		if setting.Name == "turn.enabled" && setting.Value == "true" {
-			text += yamlLine("", "turn", true)
+			text.WriteString(yamlLine("", "turn", true))
 			optional = append(optional, [2]string{"turn_external_address", valueOf(own, "turn.external_addresses")})
 		}
 	}
 	for _, pair := range optional {
 		if pair[1] != "" {
-			text += yamlLine("", pair[0], pair[1])
+			text.WriteString(yamlLine("", pair[0], pair[1]))
 		}
 	}
 
-	return text + "\n# The cluster and its first administrator. To join it instead, replace the rest with the keys join and token.\n" +
+	return text.String() + "\n# The cluster and its first administrator. To join it instead, replace the rest with the keys join and token.\n" +
 		yamlLine("", "domain", s.domain) + yamlLine("", "cluster_name", status.Cluster) +
 		yamlLine("", "administrator", cmp.Or(s.administrator, earlier.Administrator, usualAdministrator)) +
 		"password: {env: MUSTER_PASSWORD}\n", nil
@@ -125,7 +126,8 @@ func (s *site) savedCluster() string {
 		names = append(names, choice.Setting)
 	}
 
-	text := "\n# Any section of muster config export can follow.\nsettings:\n"
+	var text strings.Builder
+	text.WriteString("\n# Any section of muster config export can follow.\nsettings:\n")
 	for _, name := range names {
 		name, rare := strings.CutPrefix(name, "?")
 		setting, indent := s.settings[name], "  "
@@ -135,14 +137,14 @@ func (s *site) savedCluster() string {
 			}
 			indent = "  # "
 		}
-		text += wrapText(setting.Doc, "  # ") + "\n" + yamlLine(indent, name, setting.Display(setting.Value)) + "\n"
+		text.WriteString(wrapText(setting.Doc, "  # ") + "\n" + yamlLine(indent, name, setting.Display(setting.Value)) + "\n")
 	}
 
-	text += "secrets:\n"
+	text.WriteString("secrets:\n")
 	for _, secret := range savedSecrets {
 		if s.value(secret.setting) != "" {
-			text += fmt.Sprintf("  %s: {env: MUSTER_%s}\n", secret.name, strings.ToUpper(secret.name))
+			text.WriteString(fmt.Sprintf("  %s: {env: MUSTER_%s}\n", secret.name, strings.ToUpper(secret.name)))
 		}
 	}
-	return text
+	return text.String()
 }

@@ -82,7 +82,7 @@ func testSetup(t *testing.T) {
 	}
 
 	second := newPlace(t, "second")
-	token := strings.SplitN(first.must("node", "token"), "\n", 2)[0]
+	token, _, _ := strings.Cut(first.must("node", "token"), "\n")
 	conf, err := bootstrap.Load(first.config)
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ func TestCostsAreMeasured(t *testing.T) {
 	}
 	for row, cost := range map[string]string{"presence that reached a contact": "8.2", "**Disk**: messages take": "1.9"} {
 		found := false
-		for _, line := range strings.Split(string(text), "\n") {
+		for line := range strings.SplitSeq(string(text), "\n") {
 			found = found || strings.Contains(line, row) && strings.Contains(line, cost)
 		}
 		if !found {

@@ -102,7 +102,7 @@ func TestUserDataFollowsTheAccount(t *testing.T) {
 				{Order: 1, Type: blocking.ByGroup, Value: "Sales", Deny: true, Traffic: blocking.Message},
 				{Order: 2, Type: blocking.ByJID, Value: "spam@example.org", Deny: true}}),
 			blocking.DefaultEntry(who, "quiet"),
-			details.SetEntry(details.Change{User: mover, Details: details.Details{Title: "Nurse", Department: "R&D", Phone: "4711"}}),
+			details.SetEntry(details.Change{User: mover, Title: "Nurse", Department: "R&D", Phone: "4711"}),
 			schemestate.UserIDEntry(who, "alee@sim.test"),
 			sso.BindEntry(mover, "", sso.NewBinding("4711", "urn:test:idp")),
 			archive.SetEntry(who, archive.Prefs{Default: archive.Roster, Never: []string{other.String()}}),

@@ -123,7 +123,7 @@ func readPublished(body []byte) (spans []freebusy.Span, err error) {
 		case name == "END" && strings.EqualFold(value, "VFREEBUSY"):
 			inside = false
 		case inside && name == "FREEBUSY":
-			for _, period := range strings.Split(value, ",") {
+			for period := range strings.SplitSeq(value, ",") {
 				s, err := readPeriod(strings.TrimSpace(period))
 				if err != nil {
 					return nil, err
@@ -140,7 +140,7 @@ func readPublished(body []byte) (spans []freebusy.Span, err error) {
 }
 
 func publishedStatus(parameters string) freebusy.Status {
-	for _, p := range strings.Split(parameters, ";") {
+	for p := range strings.SplitSeq(parameters, ";") {
 		switch kind, ok := strings.CutPrefix(p, "FBTYPE="); {
 		case !ok:
 		case kind == "FREE":

@@ -81,8 +81,7 @@ func readAnswer(host string, res *http.Response) (*answer, error) {
 
 // unreachable is the fault of a server that does not answer.
 func unreachable(host string, err error) error {
-	var u *url.Error
-	if errors.As(err, &u) {
+	if u, ok := errors.AsType[*url.Error](err); ok {
 		err = u.Err // without the address, which may tell more than the server's name
 	}
 	problem := " cannot be reached: " + err.Error()

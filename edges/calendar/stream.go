@@ -65,8 +65,7 @@ func (e *exchange) stream(ctx context.Context, s *exchangeServer, mailboxes []st
 		names[id] = m
 	}
 	err = readEvents(io.LimitReader(res.Body, maxAnswer), func(id string) { changed([]string{names[id]}) })
-	var r *refusal
-	if errors.As(err, &r) { // some subscriptions are over, or moved with their mailbox
+	if _, ok := errors.AsType[*refusal](err); ok { // some subscriptions are over, or moved with their mailbox
 		e.forget(all)
 	}
 	return e.explain(s, err)

@@ -68,8 +68,7 @@ func decodeQuery(name, text string, tag reflect.StructTag, field any) (err error
 // decodeBody refuses unknown fields.
 func decodeBody(r *nethttp.Request, v any) error {
 	err := operation.DecodeJSON("admin.read", r.Body, v)
-	var large *nethttp.MaxBytesError
-	if errors.As(err, &large) {
+	if _, ok := errors.AsType[*nethttp.MaxBytesError](err); ok {
 		return fault.New(fault.TooLarge, "admin.read", r.URL.Path, "the request is too large; send it in parts")
 	}
 	return err

@@ -216,7 +216,7 @@ func (f *fake) search(c net.Conn, id int64, op *ber.Packet) {
 			a := ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSequence, nil, "")
 			a.AppendChild(ber.NewString(ber.ClassUniversal, ber.TypePrimitive, ber.TagOctetString, name, ""))
 			set := ber.Encode(ber.ClassUniversal, ber.TypeConstructed, ber.TagSet, nil, "")
-			for _, v := range strings.Split(value, "\n") {
+			for v := range strings.SplitSeq(value, "\n") {
 				set.AppendChild(ber.NewString(ber.ClassUniversal, ber.TypePrimitive, ber.TagOctetString, v, ""))
 			}
 			a.AppendChild(set)

@@ -143,11 +143,11 @@ func (r *groupReading) readPrimaryMembers() error {
 	}
 	attributes := r.plan.memberAttributes("objectSid", "primaryGroupID", "gidNumber")
 	for batch := range slices.Chunk(slices.Sorted(maps.Keys(filters)), primaryBatch) {
-		anyOf := ""
+		var anyOf strings.Builder
 		for _, key := range batch {
-			anyOf += filters[key]
+			anyOf.WriteString(filters[key])
 		}
-		err := pagesUnder(r.link, r.plan.bases, subtreeSearch("(&"+r.plan.allUsers()+"(|"+anyOf+"))", attributes), func(e *ldap.Entry) bool {
+		err := pagesUnder(r.link, r.plan.bases, subtreeSearch("(&"+r.plan.allUsers()+"(|"+anyOf.String()+"))", attributes), func(e *ldap.Entry) bool {
 			for _, key := range primaryKeys(e) {
 				r.primary[key] = append(r.primary[key], r.plan.memberOf(e))
 			}

@@ -2,6 +2,7 @@ package ldap
 
 import (
 	"regexp"
+	"strings"
 
 	"github.com/go-ldap/ldap/v3"
 
@@ -19,11 +20,11 @@ func (d *Directory) GroupFilter(names string) string {
 
 // filterOfNames leaves out the built-in groups of Active Directory, such as Domain Admins. It returns "" without names.
 func filterOfNames(names, kind string) string {
-	var terms string
+	var terms strings.Builder
 	for _, name := range config.SplitItems(names) {
-		terms += "(cn=" + escapedStars.ReplaceAllString(ldap.EscapeFilter(name), "*") + ")"
+		terms.WriteString("(cn=" + escapedStars.ReplaceAllString(ldap.EscapeFilter(name), "*") + ")")
 	}
-	if terms == "" {
+	if terms.String() == "" {
 		return ""
 	}
 
@@ -31,7 +32,7 @@ func filterOfNames(names, kind string) string {
 	if kind == activeDirectory {
 		class = "(objectClass=group)(!(isCriticalSystemObject=TRUE))"
 	}
-	return "(&" + class + "(|" + terms + "))"
+	return "(&" + class + "(|" + terms.String() + "))"
 }
 
 // policyFilter returns the filter for the groups that are read without appearing in rosters; "" for none.

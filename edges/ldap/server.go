@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"fmt"
 	"net"
+	"slices"
 	"sync"
 	"time"
 
@@ -136,8 +137,8 @@ func requestTLS(raw net.Conn) error {
 func (s *server) idleLink(search bool) *link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	for i := len(s.idle) - 1; i >= 0; i-- {
-		l := s.idle[i]
+	for i, l := range slices.Backward(s.idle) {
+
 		if l.search != search {
 			continue
 		}

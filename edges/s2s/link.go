@@ -381,8 +381,7 @@ func (l *link) hear(ctx context.Context, st *stream) error {
 			return err
 		}
 		if err := l.answer(ctx, st, &item); err != nil {
-			var refusal *streamEnd
-			if errors.As(err, &refusal) {
+			if refusal, ok := errors.AsType[*streamEnd](err); ok {
 				st.end(refusal.condition, refusal.text)
 			}
 			return err

@@ -63,7 +63,7 @@ func (p *pending) full() bool {
 // begin makes a place for a notification, whose branch has the id that it returns.
 func (p *pending) begin(done func(answer)) *outgoing {
 	now := time.Now()
-	o := &outgoing{Planned: agenda.Planned{Next: now.Add(sip.T1)}, id: rand.Uint64(), wait: sip.T1, end: now.Add(64 * sip.T1), recent: true, done: done}
+	o := &outgoing{Next: now.Add(sip.T1), id: rand.Uint64(), wait: sip.T1, end: now.Add(64 * sip.T1), recent: true, done: done}
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.byID[o.id] = o

@@ -126,7 +126,7 @@ func FuzzRecord(f *testing.F) {
 func aDialog(i int) subscription {
 	return subscription{Event: "presence", CallID: fmt.Sprintf("%032d@192.0.2.1", i), Local: "<sip:alice@example.com>;tag=9327eea5-a691-429e-ab44-d495610da273",
 		Remote: "\"Desk\" <sip:8001@192.0.2.1>;tag=0123456789abcdef", Began: time.Now().Round(0), Seen: 1,
-		Flow: stack.Flow{Transport: "UDP", Source: "192.0.2.1:5060", Contact: "sip:8001@192.0.2.1:5060;transport=udp", Trusted: true}}
+		Transport: "UDP", Source: "192.0.2.1:5060", Contact: "sip:8001@192.0.2.1:5060;transport=udp", Trusted: true}
 }
 
 func BenchmarkRecord(b *testing.B) {

@@ -33,7 +33,7 @@ const maxProbeAnswer = 16 << 10
 
 // peerStatus reports each configured trunk and presence gateway as this node sees it.
 func (s *service) peerStatus(report func(kind, address, state string, since time.Time)) {
-	for _, entry := range strings.Fields(s.Live.String(stack.SetTrunks) + " " + s.Live.String(stack.SetTrunkNames)) {
+	for entry := range strings.FieldsSeq(s.Live.String(stack.SetTrunks) + " " + s.Live.String(stack.SetTrunkNames)) {
 		if at, ok := s.trunks.lastSeen(entry); ok {
 			report("trunk", entry, "last request received", at)
 		} else {

@@ -31,7 +31,7 @@ func TestDefaultAddress(t *testing.T) {
 
 func TestGuardCoversAllNodes(t *testing.T) {
 	nodes := []cluster.Node{{ID: 3, Witness: true, ClusterAddr: "nat:7400", Addrs: map[string]string{"sip": "six:5060"}}}
-	g := testNetwork().guard(nodes, turnnode.Status{ID: 1, Endpoint: turnnode.Endpoint{Port: 3478}}, []turnnode.Status{{ID: 1}, {ID: 2, Interfaces: []netip.Addr{ip("10.9.0.2")}}})
+	g := testNetwork().guard(nodes, turnnode.Status{ID: 1, Port: 3478}, []turnnode.Status{{ID: 1}, {ID: 2, Interfaces: []netip.Addr{ip("10.9.0.2")}}})
 	if !g.Nodes[ip("192.0.2.1")] || !g.Nodes[ip("2001:db8::1")] || !g.Nodes[ip("10.9.0.2")] || !g.Services[5060] || !g.Services[3478] || g.Services[0] ||
 		len(g.Others) != 1 || g.Broadcasts[1] != ip("10.0.3.255") {
 		t.Errorf("%+v", g)
@@ -60,7 +60,7 @@ func TestSoftphonePorts(t *testing.T) {
 
 func TestReports(t *testing.T) {
 	var r reports
-	listening, _ := json.Marshal(turnnode.Status{State: turnnode.Listening, Endpoint: turnnode.Endpoint{Port: 3478}})
+	listening, _ := json.Marshal(turnnode.Status{State: turnnode.Listening, Port: 3478})
 	for i, step := range []struct {
 		response    []byte
 		up, enabled bool

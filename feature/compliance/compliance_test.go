@@ -210,7 +210,7 @@ func TestSearchContinuesInExternalStore(t *testing.T) {
 	}
 	for _, reverse := range []bool{false, true} {
 		var got []string
-		for q := (selection{Query: state.Query{With: bob, Reverse: reverse, Max: 4}}); ; {
+		for q := (selection{With: bob, Reverse: reverse, Max: 4}); ; {
 			page, err := s.page(t.Context(), q, func() bool { return false })
 			if err != nil {
 				t.Fatal(err)

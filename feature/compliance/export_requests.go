@@ -60,7 +60,7 @@ func (f *Feature) requestExport(ctx context.Context, in *complianceapi.NewExport
 		return nil, err
 	}
 	id := state.RequestID(results[0].Value)
-	out := &complianceapi.Requested{Sentence: operation.Sentence{Text: text.Text(id)}, ID: id, Status: x.Status, Gaps: f.knownGaps(ctx).within(&q)}
+	out := &complianceapi.Requested{Text: text.Text(id), ID: id, Status: x.Status, Gaps: f.knownGaps(ctx).within(&q)}
 	if stranger := f.strangerAmong(c.Participant, c.With, c.Room); stranger != "" {
 		out.Text = textExportStranger.Text(out.Text, stranger)
 	}
@@ -103,7 +103,7 @@ func (f *Feature) decide(ctx context.Context, id uint64, status, text string) (*
 		return nil, err
 	}
 	x, _ := state.ExportByID(f.r.State(), id)
-	return &complianceapi.Decided{Sentence: operation.Sentence{Text: text}, Criteria: criteriaOf(&x).String()}, nil
+	return &complianceapi.Decided{Text: text, Criteria: criteriaOf(&x).String()}, nil
 }
 
 // statusOf returns an export's status now.

@@ -163,17 +163,17 @@ func (f *Feature) pending(ctx context.Context, grace time.Duration) *compliancea
 func (f *Feature) cancelPending(ctx context.Context, in *complianceapi.Cancellation) (*complianceapi.Done, error) {
 	for _, l := range state.Limits(f.r.State(), time.Now()) {
 		if l.Applied != l.Wanted && strings.EqualFold(nameOf(l), strings.TrimSpace(in.Name)) {
-			return &complianceapi.Done{Sentence: operation.Sentence{Text: textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}}, f.r.Propose(ctx, revert(l))
+			return &complianceapi.Done{Text: textCanceled.Text(nameOf(l), valueOf(l, l.Applied))}, f.r.Propose(ctx, revert(l))
 		}
 	}
 	for _, n := range f.waitingMembers() {
 		if strings.EqualFold(n.name(), strings.TrimSpace(in.Name)) {
-			return &complianceapi.Done{Sentence: operation.Sentence{Text: textMembersCanceled.Text(n.title())}}, f.r.Propose(ctx, state.CancelMembersEntry(n.rule.Name))
+			return &complianceapi.Done{Text: textMembersCanceled.Text(n.title())}, f.r.Propose(ctx, state.CancelMembersEntry(n.rule.Name))
 		}
 	}
 	for _, r := range state.PendingReleases(f.r.State()) {
 		if holdScope+r.Hold == strings.TrimSpace(in.Name) {
-			return &complianceapi.Done{Sentence: operation.Sentence{Text: textHoldStays.Text(r.Hold)}}, f.r.Propose(ctx, state.ForgetReleaseEntry(r.Hold))
+			return &complianceapi.Done{Text: textHoldStays.Text(r.Hold)}, f.r.Propose(ctx, state.ForgetReleaseEntry(r.Hold))
 		}
 	}
 	return nil, fault.New(fault.NotFound, "retention.cancel", in.Name, "no deletion with this name is pending; list them with muster retention pending")

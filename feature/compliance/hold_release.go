@@ -8,7 +8,6 @@ import (
 	"muster/feature/records/state"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
@@ -32,7 +31,7 @@ func (f *Feature) releaseHold(ctx context.Context, in *complianceapi.Release) (*
 	case slices.Contains(holds[i].JIDs, by):
 		return nil, fault.New(fault.Forbidden, "compliance.release", in.Name, "this hold covers your own account; another compliance officer must release it")
 	case f.grace() == 0:
-		return &complianceapi.Done{Sentence: operation.Sentence{Text: textReleased.Text(in.Name)}}, f.endHold(ctx, in.Name)
+		return &complianceapi.Done{Text: textReleased.Text(in.Name)}, f.endHold(ctx, in.Name)
 	}
 
 	since := f.r.State().Clock().Now
@@ -40,7 +39,7 @@ func (f *Feature) releaseHold(ctx context.Context, in *complianceapi.Release) (*
 		since = ends.Add(-f.grace())
 	}
 	text := textReleasing.Text(in.Name, stamp(since.Add(f.grace())))
-	return &complianceapi.Done{Sentence: operation.Sentence{Text: text}}, f.r.Propose(ctx, state.BeginReleaseEntry(in.Name, since))
+	return &complianceapi.Done{Text: text}, f.r.Propose(ctx, state.BeginReleaseEntry(in.Name, since))
 }
 
 // endHold does not ask whether a release is pending, because this node may lag.

@@ -100,7 +100,7 @@ func (f *Feature) placeHold(ctx context.Context, in *complianceapi.NewHold) (*co
 	if len(domains) > 0 {
 		text = textHeldDomain.Text(text, strings.Join(domains, ", "))
 	}
-	return &complianceapi.Done{Sentence: operation.Sentence{Text: text}}, nil
+	return &complianceapi.Done{Text: text}, nil
 }
 
 func (f *Feature) holdNamed(name string) (state.Hold, bool) {

@@ -39,7 +39,7 @@ func (s source) span(ctx context.Context) (oldest, newest time.Time) {
 	ctx, cancel := context.WithTimeout(ctx, time.Second)
 	defer cancel()
 	for i, end := range []*time.Time{&oldest, &newest} {
-		page, err := s.page(ctx, selection{Query: state.Query{Reverse: i == 1, Max: 1}}, func() bool { return false })
+		page, err := s.page(ctx, selection{Reverse: i == 1, Max: 1}, func() bool { return false })
 		if err != nil || len(page.Records) == 0 {
 			return time.Time{}, time.Time{}
 		}

@@ -13,7 +13,6 @@ import (
 	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
@@ -35,12 +34,12 @@ func (f *Feature) retain(ctx context.Context, in *complianceapi.NewRule) (*compl
 	}
 	period := strings.ToLower(strings.TrimSpace(in.Period))
 	if period == "default" {
-		return &complianceapi.Done{Sentence: operation.Sentence{Text: textRuleRemoved.Text(rule.Title)}}, f.r.Propose(ctx, state.RemoveRuleEntry(rule.Scope, rule.Name))
+		return &complianceapi.Done{Text: textRuleRemoved.Text(rule.Title)}, f.r.Propose(ctx, state.RemoveRuleEntry(rule.Scope, rule.Name))
 	}
 	if rule.Period, err = parsePeriod(period); err != nil {
 		return nil, err
 	}
-	return &complianceapi.Done{Sentence: operation.Sentence{Text: textRuleSet.Text(rule.Title, formatPeriod(rule.Period))}}, f.r.Propose(ctx, state.RuleEntry(rule))
+	return &complianceapi.Done{Text: textRuleSet.Text(rule.Title, formatPeriod(rule.Period))}, f.r.Propose(ctx, state.RuleEntry(rule))
 }
 
 // ruleFor finds a domain, or a group by name or ID. The rule of a deleted group can still be changed.

@@ -9,7 +9,6 @@ import (
 	"muster/feature/records/state"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 )
 
@@ -74,7 +73,7 @@ func (f *Feature) search(ctx context.Context, in *complianceapi.Search) (*compli
 	if err != nil {
 		return nil, err
 	}
-	out := &complianceapi.Found{Sentence: operation.Sentence{Text: page.warning}, Gaps: page.gaps, Records: linesOf(page.Records), Overflow: operation.Overflow{More: !page.Next.IsZero()}}
+	out := &complianceapi.Found{Text: page.warning, Gaps: page.gaps, Records: linesOf(page.Records), More: !page.Next.IsZero()}
 	if out.More {
 		out.Next = page.Next.ID()
 	}
@@ -156,7 +155,7 @@ func (f *Feature) context(ctx context.Context, in *complianceapi.Around) (*compl
 	}
 	slices.Reverse(earlier.Records)
 	all := slices.Concat(earlier.Records, page.Records, later.Records)
-	out := &complianceapi.Conversation{Sentence: operation.Sentence{Text: cmp.Or(page.warning, earlier.warning, later.warning)}, Stanza: string(r.XML), Records: linesOf(all), Parties: r.Parties()}
+	out := &complianceapi.Conversation{Text: cmp.Or(page.warning, earlier.warning, later.warning), Stanza: string(r.XML), Records: linesOf(all), Parties: r.Parties()}
 	out.Gaps = gapsOf(f.r.State(), f.source(), page.Gaps...).within(&state.Query{Start: all[0].Time, End: all[len(all)-1].Time.Add(time.Microsecond)})
 	if out.Text == "" && len(out.Gaps) > 0 {
 		out.Text = textGaps.Text()

@@ -37,7 +37,7 @@ func (f *Feature) opComponentTest(ctx context.Context, _ *operation.None) (*Comp
 		}
 	}
 	connected := f.connected(ctx)
-	out := &ComponentReport{Sentence: operation.Sentence{Text: textComponentListeners.Text(strings.Join(listeners, ", "))}, Components: []ComponentState{}}
+	out := &ComponentReport{Text: textComponentListeners.Text(strings.Join(listeners, ", ")), Components: []ComponentState{}}
 	for entry := range strings.FieldsSeq(f.r.Live().With(draft.Settings(ctx)).String(componentDomains)) {
 		name, _, _ := strings.Cut(entry, "#")
 		domain := normalDomain(name)

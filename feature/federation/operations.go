@@ -125,7 +125,7 @@ func (f *Feature) opTest(ctx context.Context, in *Domain) (*Steps, error) {
 	if err != nil {
 		return nil, err
 	}
-	out := &Steps{Verdict: operation.Verdict{Failed: report.Failed}}
+	out := &Steps{Failed: report.Failed}
 	for _, s := range report.Steps {
 		out.Steps = append(out.Steps, Step{s.Step, s.OK, s.Milliseconds, s.Result})
 	}
@@ -139,7 +139,7 @@ func (f *Feature) testDomain(ctx context.Context, in *Domain) (*operation.TestRe
 	}
 	domain := other.Domain
 	live := f.r.Live().With(draft.Settings(ctx))
-	out := &operation.TestReport{Verdict: operation.Verdict{Failed: !f.talksWith(live, domain)}}
+	out := &operation.TestReport{Failed: !f.talksWith(live, domain)}
 	allowed := operation.Step{Step: "the settings allow " + domain, OK: !out.Failed}
 	if !allowed.OK {
 		allowed.Result = f.silence(live, domain)

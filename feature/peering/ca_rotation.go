@@ -150,7 +150,7 @@ func (f *Feature) rotateCA(ctx context.Context, _ *struct{}) (*Rotated, error) {
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
 	peers, self := f.Peers(), fsm.Encode(f.describe())
-	out := &Rotated{Sentence: operation.Sentence{Text: textCARotated.Text()}, Peers: make([]PinnedCA, len(peers))}
+	out := &Rotated{Text: textCARotated.Text(), Peers: make([]PinnedCA, len(peers))}
 	var calls sync.WaitGroup
 	for i, p := range peers {
 		calls.Go(func() {

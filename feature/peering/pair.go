@@ -207,7 +207,7 @@ func (f *Feature) remove(ctx context.Context, in *peeringapi.Removal) (*peeringa
 
 	defer f.refresh()
 	entries := append(f.withdrawMoveConsent(p.Name), state.RemoveEntry(p.ID))
-	return &peeringapi.Removed{Sentence: operation.Sentence{Text: textRemoved.Text(p.Name)}, Peer: p.Name}, f.router.Propose(ctx, entries...)
+	return &peeringapi.Removed{Text: textRemoved.Text(p.Name), Peer: p.Name}, f.router.Propose(ctx, entries...)
 }
 
 // AcceptMovesSetting lists the peers that may move users to this cluster. Package move declares it.

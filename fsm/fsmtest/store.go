@@ -4,6 +4,7 @@ package fsmtest
 
 import (
 	"bytes"
+	"maps"
 	"slices"
 	"sort"
 	"sync"
@@ -49,9 +50,9 @@ func (s *Store) Scan(lower, upper []byte, fn func(key, value []byte) bool) error
 // ScanBack implements fsm.StoreReader. Writes during the scan are not seen by it.
 func (s *Store) ScanBack(lower, upper []byte, fn func(key, value []byte) bool) error {
 	found := s.between(lower, upper)
-	for i := len(found) - 1; i >= 0; i-- {
+	for _, f := range slices.Backward(found) {
 		s.scanned.Add(1)
-		if !fn([]byte(found[i].k), bytes.Clone(found[i].v)) {
+		if !fn([]byte(f.k), bytes.Clone(f.v)) {
 			break
 		}
 	}
@@ -118,9 +119,7 @@ func (s *Store) Copy() *Store {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	c := &Store{keys: slices.Clone(s.keys), rows: make(map[string][]byte, len(s.rows))}
-	for k, v := range s.rows {
-		c.rows[k] = v
-	}
+	maps.Copy(c.rows, s.rows)
 	return c
 }
 

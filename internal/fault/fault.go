@@ -140,8 +140,7 @@ func CodeOf(err error) Code {
 
 // Public returns what may be shown to a remote caller about err.
 func Public(err error) string {
-	var f *Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*Error](err); ok {
 		return f.Public()
 	}
 	return CodeOf(err).String()

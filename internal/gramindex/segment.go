@@ -51,7 +51,7 @@ type segment struct {
 	sets [filterBits]blockSet
 }
 
-func newSegment(first Key) *segment { return &segment{header: header{bounds: []Key{first}}} }
+func newSegment(first Key) *segment { return &segment{bounds: []Key{first}} }
 
 // addBlock appends the block that has some rows below a key.
 func (s *segment) addBlock(f *Filter, rows int, end Key) {

@@ -66,7 +66,7 @@ func bypassed(list, host, port string) (match bool, err error) {
 	host = strings.TrimSuffix(strings.ToLower(host), ".")
 	ip, _ := netip.ParseAddr(host)
 	ip = ip.Unmap()
-	for _, item := range strings.Fields(strings.ReplaceAll(strings.ToLower(list), ",", " ")) {
+	for item := range strings.FieldsSeq(strings.ReplaceAll(strings.ToLower(list), ",", " ")) {
 		if network, err := netip.ParsePrefix(item); err == nil {
 			match = match || network.Contains(ip)
 			continue

@@ -15,7 +15,7 @@ func TestDependenciesHaveReasons(t *testing.T) {
 	mod := read(t, "go.mod")
 	doc := read(t, "docs/DEPENDENCIES.md")
 	direct := 0
-	for _, line := range strings.Split(mod, "\n") {
+	for line := range strings.SplitSeq(mod, "\n") {
 		fields := strings.Fields(line)
 		if len(fields) < 2 || !strings.HasPrefix(fields[1], "v") || strings.Contains(line, "// indirect") || fields[0] == "//" {
 			continue
@@ -47,10 +47,10 @@ func TestNoDeadTestData(t *testing.T) {
 	}
 	var sources strings.Builder
 	entries := map[string]bool{}
-	for _, p := range strings.Fields(string(out)) {
-		if i := strings.Index(p, "testdata/"); i >= 0 {
-			name, _, _ := strings.Cut(p[i+len("testdata/"):], "/")
-			entries[p[:i]+"testdata/"+name] = true
+	for p := range strings.FieldsSeq(string(out)) {
+		if before, after, ok := strings.Cut(p, "testdata/"); ok {
+			name, _, _ := strings.Cut(after, "/")
+			entries[before+"testdata/"+name] = true
 		}
 		if isSource(p) {
 			sources.WriteString(read(t, p))

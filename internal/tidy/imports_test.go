@@ -90,10 +90,8 @@ func refused(f *File, imp string) string {
 	case from == to:
 		return ""
 	}
-	for _, ok := range layers[from] {
-		if to == ok {
-			return ""
-		}
+	if slices.Contains(layers[from], to) {
+		return ""
 	}
 	return "the import table of docs/ARCHITECTURE.md does not allow it"
 }

@@ -41,7 +41,7 @@ func Test[In any](c Connection, subject string, test func(context.Context, *In) 
 	return Check{Name: name, Role: c.Role, Run: func(ctx context.Context) ([]Result, error) {
 		report, err := test(ctx, &in)
 		if err != nil {
-			report = &operation.TestReport{Verdict: operation.Verdict{Failed: true}, Sentence: operation.Sentence{Text: fault.Explain(err)}}
+			report = &operation.TestReport{Failed: true, Text: fault.Explain(err)}
 		}
 		rule := ruleConnection
 		rule.Name, rule.Severity, rule.Page, rule.Problem = c.Name, c.Severity, "integrations/"+c.Name, c.Effect

@@ -150,7 +150,7 @@ func manifestStream(m any) io.Reader {
 }
 
 func TestManifestRefusals(t *testing.T) {
-	fine := Manifest{Format: 1, State: State{Files: []File{{"000001.sst", 5}}}}
+	fine := Manifest{Format: 1, Files: []File{{"000001.sst", 5}}}
 	if _, err := readManifest(manifestStream(fine)); err != nil {
 		t.Fatal(err)
 	}
@@ -196,9 +196,9 @@ func FuzzOpen(f *testing.F) {
 }
 
 func FuzzManifest(f *testing.F) {
-	doc, _ := io.ReadAll(manifestStream(Manifest{Format: 1, State: State{Files: []File{{"a", 1}}}}))
+	doc, _ := io.ReadAll(manifestStream(Manifest{Format: 1, Files: []File{{"a", 1}}}))
 	f.Add(doc)
-	doc, _ = io.ReadAll(manifestStream(Manifest{Format: 2, State: State{Files: []File{{"a", 1}}}, Messages: &State{Files: []File{{"a", 1}}}}))
+	doc, _ = io.ReadAll(manifestStream(Manifest{Format: 2, Files: []File{{"a", 1}}, Messages: &State{Files: []File{{"a", 1}}}}))
 	f.Add(doc)
 	f.Fuzz(func(t *testing.T, b []byte) {
 		m, err := readManifest(bytes.NewReader(b))

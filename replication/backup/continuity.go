@@ -172,8 +172,8 @@ func (j *job) link(ctx context.Context, to backupstore.Store, name string) (err 
 	if err != nil || status.Timeline == "" || status.Store != to.String() || !cut.Covers(status.Head.Start) {
 		return nil
 	}
-	c := &Continuation{Base: backupstore.Base{Timeline: status.Timeline, Cut: cut, From: now.Unix() + 1,
-		Files: j.m.Uploads != nil, Passphrase: a.Fingerprint(string(j.passphrase)), Backup: name}}
+	c := &Continuation{Timeline: status.Timeline, Cut: cut, From: now.Unix() + 1,
+		Files: j.m.Uploads != nil, Passphrase: a.Fingerprint(string(j.passphrase)), Backup: name}
 	if c.Anchors, err = a.anchorsAt(cut); err != nil {
 		return err
 	}

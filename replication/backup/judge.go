@@ -30,7 +30,7 @@ type judge struct {
 
 func (a *Archiver) newJudge(s backupstore.Store, v *backupstore.Survey, passphrase string) *judge {
 	return &judge{
-		Findings:    backupstore.Findings{Damaged: map[string]backupstore.Damage{}, Unknown: map[string]error{}},
+		Damaged: map[string]backupstore.Damage{}, Unknown: map[string]error{},
 		pool:        poolReader{store: s, key: a.identity.ClusterKey},
 		survey:      v,
 		passphrase:  passphrase,

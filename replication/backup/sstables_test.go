@@ -340,7 +340,7 @@ func TestSingleFile(t *testing.T) {
 func TestManifestRefusesBadPoolIDs(t *testing.T) {
 	good := sstableID(make([]byte, 32), nil)
 	for _, ids := range []map[string]string{{"1.sst": ""}, {"1.sst": "../" + good[3:]}, {"2.sst": good}} {
-		if _, err := readManifest(manifestStream(Manifest{Format: 1, State: State{Files: []File{{"1.sst", 5}}, Pooled: ids}})); err == nil {
+		if _, err := readManifest(manifestStream(Manifest{Format: 1, Files: []File{{"1.sst", 5}}, Pooled: ids})); err == nil {
 			t.Errorf("%v was accepted", ids)
 		}
 	}

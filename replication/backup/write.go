@@ -157,7 +157,7 @@ func writeFault(err error) error {
 // describe lists the checkpoints' files and reads their indexes and digests.
 func (j *job) describe() (err error) {
 	dirs, src := j.dirs, j.src
-	m := &sealedManifest{Manifest: Manifest{Format: formatControl, Created: time.Now().UTC().Truncate(time.Second), Software: src.Software, Alone: src.Alone},
+	m := &sealedManifest{Format: formatControl, Created: time.Now().UTC().Truncate(time.Second), Software: src.Software, Alone: src.Alone,
 		ClusterKey: hex.EncodeToString(src.Identity.ClusterKey)}
 	j.m = m
 	m.State, err = describeState(dirs.control, src.Machines.Control, func(machine *fsm.Machine) error {

@@ -366,8 +366,7 @@ func unreachable(node uint32, err error) error {
 }
 
 func handshakeFault(node uint32, err error) error {
-	var f *fault.Error
-	if errors.As(err, &f) {
+	if f, ok := errors.AsType[*fault.Error](err); ok {
 		return f
 	}
 	return unreachable(node, err)
@@ -412,9 +411,7 @@ func (m *Mesh) serve(raw net.Conn) bool {
 		return false
 	}
 	m.raw[raw] = struct{}{}
-	m.done.Add(1)
-	go func() {
-		defer m.done.Done()
+	m.done.Go(func() {
 		next := m.admit(rawio.Wrap(raw))
 		m.mu.Lock()
 		delete(m.raw, raw)
@@ -425,6 +422,6 @@ func (m *Mesh) serve(raw net.Conn) bool {
 			return
 		}
 		next()
-	}()
+	})
 	return true
 }

@@ -309,9 +309,9 @@ func (sh *shard) of(node uint32) []*slot {
 // visible returns the row that counts as a resource's current presence, or nil. Several nodes may have written a row
 // for the same resource. The row that arrived last wins.
 func visible(rows []*slot, resource string) *slot {
-	for i := len(rows) - 1; i >= 0; i-- {
-		if rows[i].Resource == resource {
-			return rows[i]
+	for _, row := range slices.Backward(rows) {
+		if row.Resource == resource {
+			return row
 		}
 	}
 	return nil

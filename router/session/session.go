@@ -149,7 +149,7 @@ func (s *Session) advanceCustody(to custody) bool {
 
 func (t *Table) newSession(id uint64, user jid.JID, sink Sink, transport, remote string) *Session {
 	s := &Session{t: t, id: id, user: user.Bare(), sink: sink, transport: transport, remote: remote, since: time.Now(),
-		attachment: attachment{bound: make(chan error, 1), exempt: t.node.IsIsolated()}}
+		bound: make(chan error, 1), exempt: t.node.IsIsolated()}
 	s.counter, _ = sink.(Counter)
 	s.copies.Floor = t.node.LastStored()
 	s.copiesAcked = s.copies.interrupted()

@@ -23,7 +23,7 @@ func sampleTransfer(contacts int) *Transfer {
 
 // loadTransfer returns what a client with that count gets first.
 func (g *rig) loadTransfer(encoded []byte, handled uint32) (*client, *takeover) {
-	c, k := &client{}, &takeover{ResumeRequest: ResumeRequest{Handled: handled}, transfer: new(Transfer)}
+	c, k := &client{}, &takeover{Handled: handled, transfer: new(Transfer)}
 	if json.Unmarshal(encoded, k.transfer) == nil {
 		g.table.newSession(7, addr("bob"), c, "", "").load(k, addr("bob/b"))
 	}

@@ -289,8 +289,7 @@ func FuzzParsePacket(f *testing.F) {
 		first := p.AppendTo(nil)
 		again, err := ParsePacket(first)
 		if err != nil {
-			var se *Error // a prepared address may fail its own preparation: PRECIS and IDNA are not always idempotent
-			if errors.As(err, &se) {
+			if _, ok := errors.AsType[*Error](err); ok {
 				return
 			}
 			t.Fatalf("our own form is refused: %v\n%s", err, first)

@@ -56,7 +56,7 @@ func incompletePrefix(b []byte, s string) bool {
 func xmlDeclaration(s string) error {
 	malformed := ErrNotWellFormed.because("malformed XML declaration")
 	values := map[string]string{}
-	order := ""
+	var order strings.Builder
 	for s != "" {
 		trimmed := strings.TrimLeft(s, " \t\r\n")
 		if trimmed == "" {
@@ -73,10 +73,10 @@ func xmlDeclaration(s string) error {
 		}
 		name = strings.TrimRight(name, " \t\r\n")
 		values[name] = value
-		order += name + " "
+		order.WriteString(name + " ")
 		s = after
 	}
-	switch order {
+	switch order.String() {
 	case "version ", "version encoding ", "version standalone ", "version encoding standalone ":
 	default:
 		return malformed

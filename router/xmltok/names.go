@@ -16,7 +16,7 @@ const (
 // known holds the most common XML names and namespaces, so that parsing them allocates no strings.
 var known = func() map[string]string {
 	m := map[string]string{}
-	for _, s := range strings.Fields(`jabber:client jabber:server http://etherx.jabber.org/streams
+	for s := range strings.FieldsSeq(`jabber:client jabber:server http://etherx.jabber.org/streams
 		http://www.w3.org/XML/1998/namespace jabber:component:accept
 		urn:ietf:params:xml:ns:xmpp-streams urn:ietf:params:xml:ns:xmpp-stanzas urn:ietf:params:xml:ns:xmpp-tls
 		urn:ietf:params:xml:ns:xmpp-sasl urn:ietf:params:xml:ns:xmpp-bind urn:ietf:params:xml:ns:xmpp-session

@@ -2,6 +2,7 @@ package xmltok
 
 import (
 	"bytes"
+	"slices"
 	"unicode/utf8"
 )
 
@@ -303,9 +304,9 @@ func (t *tag) sameExpanded() bool {
 // lookup returns the namespace of a prefix in scope.
 func (d *Decoder) lookup(prefix []byte) (string, bool) {
 	for _, scope := range [...][]decl{d.w.decls, d.decls} {
-		for k := len(scope) - 1; k >= 0; k-- {
-			if scope[k].prefix == string(prefix) {
-				return scope[k].uri, true
+		for _, s := range slices.Backward(scope) {
+			if s.prefix == string(prefix) {
+				return s.uri, true
 			}
 		}
 	}

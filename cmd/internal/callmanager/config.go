@@ -167,12 +167,12 @@ func (s *Simulation) getProfile(op *element) (string, error) {
 }
 
 func (s *Simulation) getLDAP() string {
-	servers := ""
+	var servers strings.Builder
 	for _, host := range s.config.LDAPHosts {
-		servers += "<server><hostName>" + xmltree.Escape(host) + "</hostName><ldapPortNumber>636</ldapPortNumber><sslEnabled>true</sslEnabled></server>"
+		servers.WriteString("<server><hostName>" + xmltree.Escape(host) + "</hostName><ldapPortNumber>636</ldapPortNumber><sslEnabled>true</sslEnabled></server>")
 	}
 	return fmt.Sprintf("<return><ldapAuthentication><authenticateEndUsers>%t</authenticateEndUsers><distinguishedName>cn=cucm,dc=example,dc=test</distinguishedName><ldapPassword/>"+
-		"<userSearchBase>ou=people,dc=example,dc=test</userSearchBase><servers>%s</servers></ldapAuthentication></return>", servers != "", servers)
+		"<userSearchBase>ou=people,dc=example,dc=test</userSearchBase><servers>%s</servers></ldapAuthentication></return>", servers.String() != "", servers.String())
 }
 
 func (s *Simulation) voicemailProfiles() []map[string]string {
@@ -184,11 +184,12 @@ func (s *Simulation) voicemailProfiles() []map[string]string {
 
 func (s *Simulation) profileDetails() (rows []map[string]string) {
 	for _, p := range s.config.Profiles {
-		options := "<UseUserCredential>true</UseUserCredential>"
+		var options strings.Builder
+		options.WriteString("<UseUserCredential>true</UseUserCredential>")
 		for i, base := range p.SearchBases {
-			options += fmt.Sprintf("<SearchContext%d>%s</SearchContext%[1]d>", i+1, xmltree.Escape(base))
+			options.WriteString(fmt.Sprintf("<SearchContext%d>%s</SearchContext%[1]d>", i+1, xmltree.Escape(base)))
 		}
-		rows = append(rows, map[string]string{"pkid": uuidOf("detail" + p.Name), "fkucserviceprofile": uuidOf("profile" + p.Name), "xml": options})
+		rows = append(rows, map[string]string{"pkid": uuidOf("detail" + p.Name), "fkucserviceprofile": uuidOf("profile" + p.Name), "xml": options.String()})
 	}
 	return rows
 }

@@ -95,11 +95,12 @@ func (s *Simulation) listServers(op *element) (string, error) {
 	add := func(server, itsRole string) {
 		if name(server) && (role == "" || like(role)(itsRole)) {
 			values := map[string]string{"name": server, "nodeUsage": "Subscriber", "processNodeRole": itsRole}
-			row := "<processNode>"
+			var row strings.Builder
+			row.WriteString("<processNode>")
 			for _, t := range names(op.child("returnedTags")) {
-				row += "<" + t + ">" + xmltree.Escape(values[t]) + "</" + t + ">"
+				row.WriteString("<" + t + ">" + xmltree.Escape(values[t]) + "</" + t + ">")
 			}
-			rows = append(rows, row+"</processNode>")
+			rows = append(rows, row.String()+"</processNode>")
 		}
 	}
 	add("callmanager", "CUCM Voice/Video")
@@ -124,11 +125,12 @@ func (s *Simulation) listAssigned(op *element) (string, error) {
 		if !p.im || p.server == "" || slices.ContainsFunc(criteria, func(c *element) bool { return c.text != "%" && !like(c.text)(values[c.name]) }) {
 			continue
 		}
-		row := `<assignedPresenceUsers uuid="{` + strings.ToUpper(p.uuid) + `}">`
+		var row strings.Builder
+		row.WriteString(`<assignedPresenceUsers uuid="{` + strings.ToUpper(p.uuid) + `}">`)
 		for _, t := range names(op.child("returnedTags")) {
-			row += "<" + t + ">" + xmltree.Escape(values[t]) + "</" + t + ">"
+			row.WriteString("<" + t + ">" + xmltree.Escape(values[t]) + "</" + t + ">")
 		}
-		rows = append(rows, row+"</assignedPresenceUsers>")
+		rows = append(rows, row.String()+"</assignedPresenceUsers>")
 	}
 	rows, err := page(op, rows)
 	if err != nil {

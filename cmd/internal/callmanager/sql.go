@@ -105,7 +105,7 @@ func (s *Simulation) query(sql string) (string, error) {
 }
 
 func (q *query) from(text string) error {
-	for _, t := range strings.Split(text, ",") {
+	for t := range strings.SplitSeq(text, ",") {
 		f := tableForm.FindStringSubmatch(strings.TrimSpace(t))
 		if f == nil {
 			return refused{badSyntax, "A syntax error has occurred."}
@@ -167,7 +167,7 @@ func (q *query) column(alias, name, as string) (column, error) {
 }
 
 func (q *query) read(columns, conditions string) error {
-	for _, text := range strings.Split(columns, ",") {
+	for text := range strings.SplitSeq(columns, ",") {
 		f := columnForm.FindStringSubmatch(strings.TrimSpace(text))
 		if f == nil {
 			return refused{badSyntax, "A syntax error has occurred."}
@@ -195,7 +195,7 @@ func (q *query) read(columns, conditions string) error {
 			return err
 		}
 		v := values{column: c}
-		for _, quoted := range strings.Split(f[3], ",") {
+		for quoted := range strings.SplitSeq(f[3], ",") {
 			v.any = append(v.any, strings.ReplaceAll(strings.Trim(strings.TrimSpace(quoted), "'"), "''", "'"))
 		}
 		q.values = append(q.values, v)

@@ -33,15 +33,15 @@ func (s *Simulation) queryUserGroups(table string, m []string) (string, error) {
 func (s *Simulation) selectFrom(rows []map[string]string, m []string) (string, error) {
 	var out []string
 	for _, row := range rows {
-		text := ""
-		for _, column := range strings.Split(m[3], ",") {
+		var text strings.Builder
+		for column := range strings.SplitSeq(m[3], ",") {
 			f := columnForm.FindStringSubmatch(strings.TrimSpace(column))
 			if f == nil || f[3] == "" || row[f[2]] == "" {
 				return "", refused{noColumn, "Column (" + column + ") not found in any table in the query."}
 			}
-			text += "<" + f[3] + ">" + xmltree.Escape(row[f[2]]) + "</" + f[3] + ">"
+			text.WriteString("<" + f[3] + ">" + xmltree.Escape(row[f[2]]) + "</" + f[3] + ">")
 		}
-		out = append(out, "<row>"+text+"</row>")
+		out = append(out, "<row>"+text.String()+"</row>")
 	}
 	slices.Sort(out)
 	skip, _ := strconv.Atoi(m[1]) // digits, or nothing

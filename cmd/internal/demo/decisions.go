@@ -1,5 +1,7 @@
 package demo
 
+import "strings"
+
 import "regexp"
 
 // decision is a question of the history that the visitor can answer, and later answer differently.
@@ -25,11 +27,12 @@ var (
 
 // statement is anyOf for words that no question mark follows. It also matches the symbols.
 func statement(alternatives string, symbols ...string) *regexp.Regexp {
-	pattern := `(?i)\b(` + alternatives + `)\b[^?]*$`
+	var pattern strings.Builder
+	pattern.WriteString(`(?i)\b(` + alternatives + `)\b[^?]*$`)
 	for _, symbol := range symbols {
-		pattern += "|" + symbol
+		pattern.WriteString("|" + symbol)
 	}
-	return regexp.MustCompile(pattern)
+	return regexp.MustCompile(pattern.String())
 }
 
 var decisions = []decision{

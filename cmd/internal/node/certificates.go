@@ -59,7 +59,7 @@ func (n *Node) clientCertificates(now time.Time) (all []certificate) {
 	}
 	for _, r := range n.certs.Refused() {
 		all = append(all, certificate{alarm: alarmCertificate + "/" + nameOfFile(r.File), severity: monitor.Critical, since: r.At,
-			Certificate: adminapi.Certificate{For: "not in use", File: r.File, Names: []string{nameOfFile(r.File)}, Problem: r.Reason}})
+			For: "not in use", File: r.File, Names: []string{nameOfFile(r.File)}, Problem: r.Reason})
 	}
 	return all
 }
@@ -75,7 +75,7 @@ func nameOfFile(file string) string {
 func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificate {
 	s := source.Status(now)
 	chain, trusted := n.chain.of(source)
-	c := certificate{alarm: alarmCertificate, Certificate: adminapi.Certificate{For: "clients", File: s.File, Names: s.Names, NotAfter: s.NotAfter, Notes: s.Notes}}
+	c := certificate{alarm: alarmCertificate, For: "clients", File: s.File, Names: s.Names, NotAfter: s.NotAfter, Notes: s.Notes}
 	domains := slices.DeleteFunc(config.Domains(n.machine), func(domain string) bool { return !n.certs.Serves(source, domain) })
 	operate.Identify(&c.Certificate, chain[0])
 	c.Given = s.Given

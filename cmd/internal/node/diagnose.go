@@ -11,6 +11,7 @@ import (
 	"runtime/debug"
 	"runtime/pprof"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -69,14 +70,15 @@ func (n *Node) describe(ctx context.Context, f *diagnosis.File) {
 	ctx, cancel := context.WithTimeout(ctx, describeTime)
 	defer cancel()
 
-	build := fmt.Sprintf("musterd %s\n%s %s/%s, %d processors\nprocess %d, since %s\ncluster version %d\n", n.o.Release, runtime.Version(), runtime.GOOS, runtime.GOARCH,
-		runtime.NumCPU(), os.Getpid(), n.began.UTC().Format(time.RFC3339), n.machine.Version())
+	var build strings.Builder
+	build.WriteString(fmt.Sprintf("musterd %s\n%s %s/%s, %d processors\nprocess %d, since %s\ncluster version %d\n", n.o.Release, runtime.Version(), runtime.GOOS, runtime.GOARCH,
+		runtime.NumCPU(), os.Getpid(), n.began.UTC().Format(time.RFC3339), n.machine.Version()))
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range info.Deps {
-			build += m.Path + " " + m.Version + "\n"
+			build.WriteString(m.Path + " " + m.Version + "\n")
 		}
 	}
-	f.Text("version.txt", []byte(build))
+	f.Text("version.txt", []byte(build.String()))
 	op := n.Operator()
 	status, err := op.Status(ctx)
 	f.JSON("status", status, err)

@@ -15,7 +15,7 @@ import (
 // seedDepartment has lea follow the group Ward of carol, a cardiologist.
 func (l *lab) seedDepartment() {
 	l.operate("usergroup.add", `{"group":"Ward","users":["carol@x.test"]}`)
-	l.commit(config.SetEntry("search.groups", "Ward", 0), details.SetEntry(details.Change{User: "carol@x.test", Details: details.Details{Title: "Cardiologist"}}))
+	l.commit(config.SetEntry("search.groups", "Ward", 0), details.SetEntry(details.Change{User: "carol@x.test", Title: "Cardiologist"}))
 
 	lea := l.sessionOf("lea", "follower")
 	defer lea.Close()

@@ -194,7 +194,7 @@ func TestLargePageIsCut(t *testing.T) {
 			alice.send("<message type='chat' to='bob@example.com'><body>" + strings.Repeat("x", 100<<10) + "</body></message>")
 		}
 		got, set := 0, ""
-		for pages := 0; pages < 20; pages++ {
+		for range 20 {
 			p := alice.archive(set)
 			if got += len(p.bodies); len(p.bodies) > 2 {
 				t.Errorf("a page of %d large messages", len(p.bodies))

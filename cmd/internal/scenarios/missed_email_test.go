@@ -151,7 +151,7 @@ func (w *mailWorld) mailAlarms() (names string) {
 
 func withMail(t *testing.T, play func(w *mailWorld)) {
 	synctest.Test(t, func(t *testing.T) {
-		w := &mailWorld{alertWorld: alertWorld{webPushWorld: &webPushWorld{}}}
+		w := &mailWorld{webPushWorld: &webPushWorld{}}
 		w.world = newCluster(t, 3, withPart(missed.MailServer(w)))
 		defer w.close()
 		w.steps("users alice bob", "name bob Bob Ray", "home alice 2", "online bob/pad 3", "set chat.address https://chat.corp.test")

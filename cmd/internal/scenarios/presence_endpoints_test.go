@@ -112,7 +112,7 @@ func TestEndpointIsRefused(t *testing.T) {
 			{"presence.list", "limit=10001", fault.NotAcceptable},
 		} {
 			fields := map[string][]string{}
-			for _, f := range strings.Fields(tt.fields) {
+			for f := range strings.FieldsSeq(tt.fields) {
 				k, v, _ := strings.Cut(f, "=")
 				fields[k] = []string{v}
 			}

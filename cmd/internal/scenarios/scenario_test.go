@@ -92,7 +92,7 @@ func play(t *testing.T, script string) {
 // lines joins continued lines and drops comments.
 func lines(script string) []string {
 	var out []string
-	for _, l := range strings.Split(script, "\n") {
+	for l := range strings.SplitSeq(script, "\n") {
 		switch {
 		case strings.TrimSpace(l) == "" || strings.HasPrefix(strings.TrimSpace(l), "#"):
 		case (l[0] == ' ' || l[0] == '\t') && len(out) > 0:

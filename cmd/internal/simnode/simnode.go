@@ -295,11 +295,11 @@ func (c *Cluster) converge(most time.Duration) {
 
 // Describe tells the state of each node, for a failure.
 func (c *Cluster) Describe() string {
-	var s string
+	var s strings.Builder
 	for _, h := range c.Hosts() {
-		s += h.describe() + "\n"
+		s.WriteString(h.describe() + "\n")
 	}
-	return s
+	return s.String()
 }
 
 // Close ends everything in order. Nothing of the cluster runs afterwards.

@@ -38,26 +38,27 @@ type Script struct {
 
 // String returns the text that Parse reads.
 func (s Script) String() string {
-	text := fmt.Sprintf("seed %d\nnodes %d\n", s.Seed, s.Nodes)
+	var text strings.Builder
+	text.WriteString(fmt.Sprintf("seed %d\nnodes %d\n", s.Seed, s.Nodes))
 	if s.Witness {
-		text += "witness\n"
+		text.WriteString("witness\n")
 	}
 	if s.NoBounce {
-		text += "no-bounce\n"
+		text.WriteString("no-bounce\n")
 	}
 	if s.Reports {
-		text += "reports\n"
+		text.WriteString("reports\n")
 	}
 	if s.Peer {
-		text += "peer\n"
+		text.WriteString("peer\n")
 	}
 	if s.ResumeTimeout != 0 {
-		text += fmt.Sprintf("resume-timeout %v\n", s.ResumeTimeout)
+		text.WriteString(fmt.Sprintf("resume-timeout %v\n", s.ResumeTimeout))
 	}
 	for _, step := range s.Steps {
-		text += step.String() + "\n"
+		text.WriteString(step.String() + "\n")
 	}
-	return text
+	return text.String()
 }
 
 // Without returns the script without the steps that have one of the verbs.

@@ -16,7 +16,7 @@ func TestEntries(t *testing.T) {
 	d := Directory{Suffix: "dc=corp,dc=test", People: []Person{{UserID: "Ada", Name: "Ada", Last: "A"}, {UserID: "ada", Name: "ada", Last: "A"}, {UserID: "müller, jörg", Name: "Jörg", Last: "M"}},
 		Teams: map[string][]string{"team-1": {"ada", "nobody"}}}
 	var dns, members []string
-	for _, line := range strings.Split(string(d.ldif()), "\n") {
+	for line := range strings.SplitSeq(string(d.ldif()), "\n") {
 		name, value, _ := strings.Cut(line, ":: ")
 		text, err := base64.StdEncoding.DecodeString(value)
 		if err != nil {

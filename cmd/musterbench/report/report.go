@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"muster/cmd/musterbench/load"
 	"muster/cmd/musterbench/stat"
@@ -107,13 +108,14 @@ func eventCPU(phase string) func(load.Result) float64 {
 // that comes later.
 func Markdown(w io.Writer, results []load.Result, baselines []string) error {
 	columns := columnsOf(labelsOf(results), baselines)
-	line := "| figure | unit | runs |"
+	var line strings.Builder
+	line.WriteString("| figure | unit | runs |")
 	rule := "|---|---|---|"
 	for _, c := range columns {
-		line += " " + c.title() + " |"
+		line.WriteString(" " + c.title() + " |")
 		rule += "---:|"
 	}
-	if _, err := fmt.Fprintln(w, line+"\n"+rule); err != nil {
+	if _, err := fmt.Fprintln(w, line.String()+"\n"+rule); err != nil {
 		return fault.Wrap(err, fault.Unavailable, "report.write", "")
 	}
 	for _, m := range measures {
@@ -135,15 +137,16 @@ func (m measure) row(w io.Writer, results []load.Result, columns []column) error
 	if runs == 0 {
 		return nil
 	}
-	line := fmt.Sprintf("| %s | %s | %d |", m.name, m.unit, runs)
+	var line strings.Builder
+	line.WriteString(fmt.Sprintf("| %s | %s | %d |", m.name, m.unit, runs))
 	for _, c := range columns {
 		if c.base == "" {
-			line += " " + number(medians[c.label]) + " |"
+			line.WriteString(" " + number(medians[c.label]) + " |")
 		} else {
-			line += " " + ratio(medians[c.label], medians[c.base]) + " |"
+			line.WriteString(" " + ratio(medians[c.label], medians[c.base]) + " |")
 		}
 	}
-	_, err := fmt.Fprintln(w, line)
+	_, err := fmt.Fprintln(w, line.String())
 	return err
 }
 

@@ -51,7 +51,7 @@ func TestAccounting(t *testing.T) {
 }
 
 func testPool(t *testing.T) *pool {
-	p, err := newPool(poolConfig{Dataset: Dataset{Nodes: 3, Users: 5, Contacts: 2, Rosters: "ring"}, Members: []int{1}})
+	p, err := newPool(poolConfig{Nodes: 3, Users: 5, Contacts: 2, Rosters: "ring", Members: []int{1}})
 	if err != nil {
 		t.Fatal(err)
 	}

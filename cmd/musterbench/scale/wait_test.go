@@ -20,7 +20,7 @@ func TestTimeoutFollowsProgress(t *testing.T) {
 		"coming and going":   {true, []int{4, 5, 4, 5, 4, 0}, errTimeout},
 	} {
 		synctest.Test(t, func(t *testing.T) {
-			r, start := run{Options: Options{FollowProgress: c.follow}, progress: io.Discard}, time.Now()
+			r, start := run{FollowProgress: c.follow, progress: io.Discard}, time.Now()
 			left := func() int { return c.left[time.Since(start)/time.Minute] }
 			err := r.awaitProgress(t.Context(), 3*time.Minute, left, func() (string, error) { return unless(left() == 0, "offline"), nil })
 			if !errors.Is(err, c.want) {

@@ -183,11 +183,11 @@ func Text(frame []byte, name string) []byte {
 		return nil
 	}
 	rest := frame[i+size:]
-	end := bytes.IndexByte(rest, '<')
-	if end < 0 {
+	before, _, ok := bytes.Cut(rest, []byte{'<'})
+	if !ok {
 		return nil
 	}
-	return rest[:end]
+	return before
 }
 
 // Tag returns the start tag of the first element of that name that has attributes, or nil.

@@ -59,7 +59,7 @@ func TestCoverage(t *testing.T) {
 		t.Skip("the transcripts are being recorded")
 	}
 	needed := map[string]bool{} // by example that is left out
-	for _, paragraph := range strings.Split(read(t, transcripts+"/left-out.txt"), "\n\n") {
+	for paragraph := range strings.SplitSeq(read(t, transcripts+"/left-out.txt"), "\n\n") {
 		if !strings.HasPrefix(paragraph, "# ") {
 			t.Errorf("left-out.txt gives no reason for %s", paragraph)
 		}

@@ -52,8 +52,8 @@ type device struct {
 
 // begin brings the device online for a new case, and keeps it there until Stop.
 func (d *device) begin(l *ledger.Ledger) {
-	d.Client = &resuming.Client{Options: resuming.Options{Owner: d, JID: d.user.JID(), Ledger: l, DropBounced: !d.blind,
-		SetupTimeout: entryTime, WriteTimeout: patience, AckTimeout: patience}}
+	d.Client = &resuming.Client{Owner: d, JID: d.user.JID(), Ledger: l, DropBounced: !d.blind,
+		SetupTimeout: entryTime, WriteTimeout: patience, AckTimeout: patience}
 	d.again()
 }
 

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"syscall"
@@ -220,12 +221,7 @@ func (o *ordeal) judgeDepartures() {
 }
 
 func contains(nodes []*node, n *node) bool {
-	for _, m := range nodes {
-		if m == n {
-			return true
-		}
-	}
-	return false
+	return slices.Contains(nodes, n)
 }
 
 // restart brings a killed node back and watches its gate.

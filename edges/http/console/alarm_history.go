@@ -29,7 +29,7 @@ func (q *request) alarmHistory() (all []incident, from time.Time) {
 
 	seen := map[string]bool{}
 	for _, e := range history.Events {
-		one := incident{Alarm: monitor.Alarm{Name: e.Alarm, Severity: monitor.Severity(e.Severity), Reason: e.Reason, Since: e.Since}}
+		one := incident{Name: e.Alarm, Severity: monitor.Severity(e.Severity), Reason: e.Reason, Since: e.Since}
 		if e.Event == "cleared" {
 			one.Until = e.Time
 		}

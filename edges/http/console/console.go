@@ -272,8 +272,7 @@ func submit[In, Out any](q *request, o operation.Declaration[In, Out]) (out Out,
 
 // explainSize replaces the error of reading an oversized request.
 func (q *request) explainSize(err error) error {
-	var large *nethttp.MaxBytesError
-	if errors.As(err, &large) {
+	if large, ok := errors.AsType[*nethttp.MaxBytesError](err); ok {
 		return fault.New(fault.TooLarge, "console.read", q.URL.Path, q.texts.say("error.large", int(large.Limit>>20)))
 	}
 	return err

@@ -27,7 +27,7 @@ func TestReplicasLine(t *testing.T) {
 			pair := func() nodes {
 				return nodes{{Name: "a", Reachable: true, Digest: "same"}, {Name: "b", Reachable: true, Digest: "same"}}
 			}
-			p := &picture{Snapshot: adminapi.Snapshot{Status: adminapi.Status{Nodes: pair(), Logs: []adminapi.LogReplication{{Nodes: pair()}}}}}
+			p := &picture{Status: adminapi.Status{Nodes: pair(), Logs: []adminapi.LogReplication{{Nodes: pair()}}}}
 			tc.edit(p.Status.Nodes, p.Status.Logs[0].Nodes)
 			line := (&request{texts: languages()["en"]}).replicas(p)
 			now := time.Now()

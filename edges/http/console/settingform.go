@@ -162,7 +162,7 @@ func (q *request) parseForm() error {
 		if !ok {
 			continue
 		}
-		var all string
+		var all strings.Builder
 		for _, head := range files {
 			f, err := head.Open()
 			if err != nil {
@@ -178,10 +178,10 @@ func (q *request) parseForm() error {
 			if err != nil {
 				return err
 			}
-			all += text
+			all.WriteString(text)
 		}
-		q.PostForm.Set(name, all)
-		q.Form.Set(name, all)
+		q.PostForm.Set(name, all.String())
+		q.Form.Set(name, all.String())
 	}
 	return nil
 }

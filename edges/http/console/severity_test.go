@@ -12,7 +12,7 @@ import (
 
 // cluster of two nodes that is well, and changes to it.
 func seen(change ...func(*picture)) *picture {
-	p := &picture{Places: map[uint32]place{1: {Own: 10}, 2: {Own: 10}}, Snapshot: adminapi.Snapshot{Nodes: []adminapi.Node{{ID: 1, Name: "a", Up: true}, {ID: 2, Name: "b", Up: true}}}}
+	p := &picture{Places: map[uint32]place{1: {Own: 10}, 2: {Own: 10}}, Nodes: []adminapi.Node{{ID: 1, Name: "a", Up: true}, {ID: 2, Name: "b", Up: true}}}
 	p.Status.Users, p.Status.Ready = 20, true
 	p.HA.Nodes = []monitor.NodeAvailability{{Node: "a", State: monitor.HANormal}, {Node: "b", State: monitor.HANormal}}
 	p.HA.Groups = []monitor.GroupAvailability{{Group: "g", HA: true, Protected: true}}

@@ -37,7 +37,7 @@ func readTexts(code string) *texts {
 	}
 	t, section := &texts{code: code, lines: map[string]string{}}, ""
 	t.readSentences()
-	for _, line := range strings.Split(string(b), "\n") {
+	for line := range strings.SplitSeq(string(b), "\n") {
 		key, text, ok := strings.Cut(line, " = ")
 		switch {
 		case strings.HasPrefix(line, "["):

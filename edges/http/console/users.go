@@ -116,7 +116,7 @@ func bareOf(full string) string {
 }
 
 func (q *request) person(u user.User, nodes map[uint32]string) person {
-	p := person{User: adminapi.User{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Admin: u.Admin, Suspended: u.Directory.Suspension()}, Role: q.c.o.People.Role(u.Name)}
+	p := person{JID: u.Name, DisplayName: u.DisplayName, Email: u.Email, IM: u.IM, Admin: u.Admin, Suspended: u.Directory.Suspension(), Role: q.c.o.People.Role(u.Name)}
 	p.Home, p.On = homeOf(q.c.o.State, u.Name, nodes)
 	if s, err := execute(q, adminapi.OpSessionsList, adminapi.ListSessions{User: u.Name, Limit: 100}); err == nil {
 		p.Count = len(s.Sessions)

@@ -226,8 +226,8 @@ func nameOf(t reflect.Type) string {
 }
 
 func (s *schemas) fields(t reflect.Type, in bool, into object) {
-	for i := range t.NumField() {
-		f := t.Field(i)
+	for f := range t.Fields() {
+		f := f
 		name, _, _ := strings.Cut(f.Tag.Get("json"), ",")
 		switch {
 		case f.Anonymous && name == "":

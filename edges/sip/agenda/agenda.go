@@ -40,7 +40,7 @@ type Task struct {
 
 // NewTask returns a task that rests until it is woken.
 func (a *Agenda) NewTask(step func() time.Time) Task {
-	return Task{Planned: Planned{Index: -1}, agenda: a, Step: step}
+	return Task{Index: -1, agenda: a, Step: step}
 }
 
 // Wake has the task run soon.

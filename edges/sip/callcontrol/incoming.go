@@ -3,6 +3,7 @@ package callcontrol
 import (
 	"context"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/emiago/sipgo/sip"
@@ -81,11 +82,12 @@ func (b *Backend) redirect(res *sip.Response, q *stack.Request, line, number, re
 	if all := b.trunkFlows(context.Background()); len(all) > 0 {
 		trunk = all[0]
 	}
-	diversions := "<" + b.callerURI(line) + ">;reason=" + reason
+	var diversions strings.Builder
+	diversions.WriteString("<" + b.callerURI(line) + ">;reason=" + reason)
 	for _, earlier := range q.GetHeaders("Diversion") {
-		diversions += ", " + earlier.Value()
+		diversions.WriteString(", " + earlier.Value())
 	}
-	return wire.With(wire.With(res, "Contact", "<"+leg.DialURI(number, trunk)+">"), "Diversion", diversions)
+	return wire.With(wire.With(res, "Contact", "<"+leg.DialURI(number, trunk)+">"), "Diversion", diversions.String())
 }
 
 // caller returns the From value that presents an incoming call to the phone: the caller's name, and number or URI.

@@ -80,7 +80,7 @@ func newRig(t testing.TB, configure ...func(*turnnode.Endpoint)) *rig {
 	r := &rig{t: t}
 	r.Server, err = Start(Options{Endpoint: e, Credentials: r, Logger: slog.New(slog.DiscardHandler), Counters: &Counters{},
 		TLS: &tls.Config{Certificates: []tls.Certificate{pair}}, Listen: func(a string) (net.Listener, error) { return net.Listen("tcp", a) }},
-		&Policy{Guard: Guard{Own: e, Nodes: map[netip.Addr]bool{e.Addresses[0].Public: true}}, UserAllocations: 100, NodeAllocations: 100, UserRate: 1 << 30, NodeRate: 1 << 30})
+		&Policy{Own: e, Nodes: map[netip.Addr]bool{e.Addresses[0].Public: true}, UserAllocations: 100, NodeAllocations: 100, UserRate: 1 << 30, NodeRate: 1 << 30})
 	must(t, err)
 	t.Cleanup(r.Close)
 	return r
@@ -121,7 +121,7 @@ func dialWire(t testing.TB, transport string, server netip.AddrPort, username, p
 		conn = tls.Client(conn, insecure)
 	}
 	t.Cleanup(func() { conn.Close() })
-	return &wireClient{Conn: conn, t: t, in: bufio.NewReader(conn), credential: credential{username: username, password: password}}
+	return &wireClient{Conn: conn, t: t, in: bufio.NewReader(conn), username: username, password: password}
 }
 
 func (r *rig) dial(transport, user string) *wireClient {

@@ -41,9 +41,9 @@ func TestTooOften(t *testing.T) {
 				last = Answer{}
 			}
 		}
-		ask(&Request{Head: Head{RID: 10}, came: began})
+		ask(&Request{RID: 10, came: began})
 		for i, after := range tt.after {
-			ask(&Request{Head: Head{RID: 11 + uint64(i), SID: c.SID, Empty: true}, came: began.Add(after)})
+			ask(&Request{RID: 11 + uint64(i), SID: c.SID, Empty: true, came: began.Add(after)})
 		}
 		if got := strings.Contains(string(last.Body), Policy); got != tt.want {
 			t.Errorf("%s: answered %s", name, last.Body)
@@ -58,9 +58,9 @@ func TestOvertaken(t *testing.T) {
 	defer c.Close()
 	began := time.Now()
 	for _, q := range []*Request{
-		{Head: Head{RID: 10}, came: began},
-		{Head: Head{RID: 12, SID: c.SID}, came: began.Add(Polling)},
-		{Head: Head{RID: 11, SID: c.SID, Empty: true}, came: began.Add(Polling + jitter/10)},
+		{RID: 10, came: began},
+		{RID: 12, SID: c.SID, came: began.Add(Polling)},
+		{RID: 11, SID: c.SID, Empty: true, came: began.Add(Polling + jitter/10)},
 	} {
 		q.answer = make(chan Answer, 1)
 		if a, answered := c.take(q); answered {

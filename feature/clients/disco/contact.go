@@ -30,7 +30,7 @@ func contact(name, what string) *config.StringSetting {
 
 // checkAddresses holds a setting to a list of absolute URIs.
 func checkAddresses(list string) error {
-	for _, s := range strings.Fields(list) {
+	for s := range strings.FieldsSeq(list) {
 		if u, err := url.Parse(s); err != nil || !u.IsAbs() {
 			return fmt.Errorf("%q is not a URI; write mailto:help@example.com or https://example.com/help", s)
 		}

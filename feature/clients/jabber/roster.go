@@ -116,7 +116,7 @@ func (q *request) readMentions(ctx context.Context) (all []mention, _ error) {
 			i := slices.IndexFunc(all, func(m mention) bool { return m.persona == p })
 			if i < 0 {
 				i = len(all)
-				all = append(all, mention{contact: contact{persona: p}})
+				all = append(all, mention{persona: p})
 			}
 			if len(all) > maxItems {
 				return nil, errTooManyItems

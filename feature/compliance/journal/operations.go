@@ -70,7 +70,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
-	out := &Status{Sentence: operation.Sentence{Text: textOff.Text()}, Refused: []Refused{}}
+	out := &Status{Text: textOff.Text(), Refused: []Refused{}}
 	if !f.configured() {
 		return out, nil
 	}
@@ -111,7 +111,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 // test stops before the message, because an archive keeps whatever it gets.
 func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
-	live, out := f.live.With(draft.Settings(ctx)), &operation.TestReport{Sentence: operation.Sentence{Text: textOff.Text()}, Steps: []operation.Step{}}
+	live, out := f.live.With(draft.Settings(ctx)), &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}
 	password, err := draft.Secret(ctx, secretName, f.vault.Open)
 	if err != nil || live.String(setServer) == "" {
 		return out, err

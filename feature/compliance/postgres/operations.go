@@ -70,7 +70,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.configured() {
-		return &Status{Sentence: operation.Sentence{Text: textOff.Text()}}, nil
+		return &Status{Text: textOff.Text()}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()

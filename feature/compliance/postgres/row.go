@@ -40,7 +40,7 @@ func recordOfStanza(p *stanza.Packet, xml []byte) compliance.Record {
 
 // rowOfArchived returns the row of an archived message without a record.
 func rowOfArchived(a *message.Archival) row {
-	r := row{Record: compliance.Record{Type: compliance.Chat, From: a.From, To: a.To, XML: a.XML}}
+	r := row{Type: compliance.Chat, From: a.From, To: a.To, XML: a.XML}
 	if p, err := stanza.ParsePacket(a.XML); err == nil {
 		switch r.Record = recordOfStanza(p, a.XML); {
 		case p.MessageType() == stanza.TypeGroupchat:

@@ -30,8 +30,8 @@ func BenchmarkSearch(b *testing.B) {
 		for i := range rows {
 			from, to, body := texts.Next()
 			n++
-			rows[i] = row{recorded: true, Record: compliance.Record{Number: uint64(n), Time: r.now.Add(90 * day / messages * time.Duration(n)),
-				Type: compliance.Chat, From: from + "/desk", To: to, XML: chatXML(from, to, body)}}
+			rows[i] = row{recorded: true, Number: uint64(n), Time: r.now.Add(90 * day / messages * time.Duration(n)),
+				Type: compliance.Chat, From: from + "/desk", To: to, XML: chatXML(from, to, body)}
 		}
 		err := r.exporter.write(b.Context(), func(ctx context.Context, tx pgx.Tx, _ *progress) error {
 			return r.exporter.inserter.insert(ctx, tx, rows)

@@ -26,7 +26,7 @@ func testSearchReadsPart(t *testing.T, r *rig) {
 		if n == 7 || n == scannedRows || n == messages-7 {
 			body = "budget the"
 		}
-		rows[n] = row{recorded: true, Record: compliance.Record{Number: uint64(n + 1), Time: at(n), Type: compliance.Chat, From: from, To: bob, XML: chatXML(from, bob, body)}}
+		rows[n] = row{recorded: true, Number: uint64(n + 1), Time: at(n), Type: compliance.Chat, From: from, To: bob, XML: chatXML(from, bob, body)}
 	}
 	if err := r.exporter.write(t.Context(), func(ctx context.Context, tx pgx.Tx, _ *progress) error {
 		return r.exporter.inserter.insert(ctx, tx, rows)

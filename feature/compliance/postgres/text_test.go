@@ -5,8 +5,6 @@ import (
 	"testing"
 	"time"
 	"unicode/utf8"
-
-	compliance "muster/feature/records/state"
 )
 
 // FuzzText checks that any stanza yields valid text columns, and that a block's filter has the bits of each substring.
@@ -15,7 +13,7 @@ func FuzzText(f *testing.F) {
 	f.Add("<message id='\xff'><subject>\x00</subject></message>", uint8(0), uint8(200))
 	f.Add(`<message id="`, uint8(0), uint8(0))
 	f.Fuzz(func(t *testing.T, xml string, from, length uint8) {
-		r := row{Record: compliance.Record{XML: []byte(xml)}}
+		r := row{XML: []byte(xml)}
 		r.prepare()
 		for _, text := range r.texts() {
 			if !utf8.ValidString(text) || strings.Contains(text, "\x00") {

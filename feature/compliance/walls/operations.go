@@ -300,13 +300,13 @@ func (f *Feature) wallStatus(ctx context.Context, _ *operation.None) (*WallStatu
 	w := f.walls()
 	switch {
 	case w == nil:
-		return &WallStatus{Sentence: operation.Sentence{Text: textWallsComplete.Text(0)}}, nil
+		return &WallStatus{Text: textWallsComplete.Text(0)}, nil
 	case len(w.problems) > 0:
-		out := &WallStatus{Sentence: operation.Sentence{Text: textWallsIncomplete.Text(len(w.problems))}, Verdict: operation.Verdict{Failed: true}, Walls: len(w.all)}
+		out := &WallStatus{Text: textWallsIncomplete.Text(len(w.problems)), Failed: true, Walls: len(w.all)}
 		if operation.CallerOf(ctx).May(operation.Compliance) {
 			out.Problems = w.problems
 		}
 		return out, nil
 	}
-	return &WallStatus{Sentence: operation.Sentence{Text: textWallsComplete.Text(len(w.all))}, Walls: len(w.all)}, nil
+	return &WallStatus{Text: textWallsComplete.Text(len(w.all)), Walls: len(w.all)}, nil
 }

@@ -3,6 +3,7 @@ package search
 import (
 	"cmp"
 	"context"
+	"maps"
 	"slices"
 	"strings"
 
@@ -134,9 +135,8 @@ func merge(r fsm.Reader, t terms, all []found, cards []person.Card) []found {
 		} else if !ok || all[i].how == byDetails {
 			all[i].how = byWords
 		}
-		for field, text := range card.Text { // order: each field once
-			all[i].text[field] = text
-		}
+		// order: each field once
+		maps.Copy(all[i].text, card.Text)
 	}
 	slices.SortFunc(all, inOrder)
 	return all

@@ -4,6 +4,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"strings"
 
 	message "muster/feature/messaging/message/state"
 	"muster/internal/fault"
@@ -50,15 +51,16 @@ func (f *Feature) noticeReturned(c *router.Ctx, p *stanza.Packet) *log.Entry {
 	if i < 0 {
 		return nil
 	}
-	reason := "the recipient's server rejected it"
+	var reason strings.Builder
+	reason.WriteString("the recipient's server rejected it")
 	failure, _ := p.Child(stanza.NSClient, "error")
 	for _, e := range p.Element(failure).Elements() {
 		if e.Space == stanza.NSStanzas && e.Local != "text" && len(e.Local) <= maxCondition {
-			reason += " (" + e.Local + ")"
+			reason.WriteString(" (" + e.Local + ")")
 			break
 		}
 	}
-	return noticeEntry(p.To.Bare(), &page.Messages[i], reason)
+	return noticeEntry(p.To.Bare(), &page.Messages[i], reason.String())
 }
 
 func noticeEntry(sender jid.JID, m *message.Message, reason string) *log.Entry {

@@ -100,7 +100,7 @@ func (f *Feature) test(ctx context.Context, in *TestInput) (*TestReport, error) 
 	if err != nil {
 		return nil, err
 	}
-	out := &TestReport{Verdict: operation.Verdict{Failed: report.Failed}}
+	out := &TestReport{Failed: report.Failed}
 	for _, s := range report.Steps {
 		out.Steps = append(out.Steps, Step{s.Server, s.Step, s.OK, s.Milliseconds, s.Result})
 	}
@@ -119,7 +119,7 @@ func (f *Feature) testDomains(ctx context.Context, in *TestInput) (*operation.Te
 		names = []string{j.Domain}
 	}
 	if len(names) == 0 {
-		return &operation.TestReport{Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{{Step: "settings", Result: "SIP federation is off; list a domain in sipfederation.domains or sipfederation.intradomain"}}}, nil
+		return &operation.TestReport{Failed: true, Steps: []operation.Step{{Step: "settings", Result: "SIP federation is off; list a domain in sipfederation.domains or sipfederation.intradomain"}}}, nil
 	}
 	dns, _, _ := config.Effective(f.r.State(), "federation.dns", f.r.Node())
 	steps := make([][]operation.Step, len(names))
@@ -249,7 +249,7 @@ func (f *Feature) route(ctx context.Context, in *UserList, transport string, ski
 	if len(in.Addresses) > maxUsers {
 		return nil, fault.New(fault.TooLarge, "sipfederation.users", "", "too many addresses; give at most 1000 at a time")
 	}
-	out := &Changed{Sentence: operation.Sentence{Text: textUnchanged.Text()}, Skipped: []Skipped{}}
+	out := &Changed{Text: textUnchanged.Text(), Skipped: []Skipped{}}
 	var entries []*log.Entry
 	for _, address := range in.Addresses {
 		reason := "it is not a valid SIP address"

@@ -6,6 +6,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -157,18 +158,18 @@ func (f *Feature) countEvidence(ids []string) (n int) {
 }
 
 func (d *drain) refusal(name string, evidence int) string {
-	examples := ""
+	var examples strings.Builder
 	for i, id := range d.stuck[:min(len(d.stuck), maxNamed)] {
 		if i > 0 {
-			examples += ", "
+			examples.WriteString(", ")
 		}
-		examples += fileid.Public(id)
+		examples.WriteString(fileid.Public(id))
 	}
 	if len(d.stuck) > maxNamed {
-		examples += ", …"
+		examples.WriteString(", …")
 	}
 	if evidence > 0 {
-		examples += fmt.Sprintf("; %d under a legal hold or linked to a compliance record", evidence)
+		examples.WriteString(fmt.Sprintf("; %d under a legal hold or linked to a compliance record", evidence))
 	}
 	why := "no other running node has an intact replica. Start " + name + " or the other holders (muster file show ID)"
 	if !d.down {
@@ -178,7 +179,7 @@ func (d *drain) refusal(name string, evidence int) string {
 		}
 	}
 	return fmt.Sprintf("%s is not removed: %s would be lost (%s) because %s and repeat the command, or remove the node with --accept-file-loss",
-		name, plural.Count(len(d.stuck), "file", "files"), examples, why)
+		name, plural.Count(len(d.stuck), "file", "files"), examples.String(), why)
 }
 
 // startDrain returns the drain to wait for; nil if the file service is stopped. A drain that failed in the background is

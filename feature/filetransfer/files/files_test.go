@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"muster/feature/filetransfer/files/state"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 )
 
@@ -52,7 +51,7 @@ func FuzzUnseal(f *testing.F) {
 func TestPlan(t *testing.T) {
 	now := time.Now()
 	up := func(id uint32, site string) storeNode {
-		return storeNode{Node: cluster.Node{ID: id, Site: site, Up: true}}
+		return storeNode{ID: id, Site: site, Up: true}
 	}
 	down := func(id uint32, site string, since time.Duration) storeNode {
 		n := up(id, site)

@@ -113,7 +113,7 @@ func (f *Feature) opList(_ context.Context, in *Whose) (*Listed, error) {
 		number, bytes = state.Usage(f.r.State(), owner)
 	}
 
-	out := &Listed{Sentence: operation.Sentence{Text: plural.Count(number, "file", "files") + " with " + megabytes(bytes) + " MB"}, Files: []Row{}}
+	out := &Listed{Text: plural.Count(number, "file", "files") + " with " + megabytes(bytes) + " MB", Files: []Row{}}
 	for _, file := range largest(all) {
 		out.Files = append(out.Files, Row{fileid.Public(file.ID), file.Owner, file.Name, megabytes(file.Size), file.Time.UTC().Truncate(time.Second)})
 	}

@@ -252,7 +252,7 @@ type NodeStatus struct {
 
 func (f *Feature) opStatus(ctx context.Context, _ *operation.None) (*Status, error) {
 	c, l := f.freshCensus(ctx), f.layout(0)
-	out := &Status{Sentence: operation.Sentence{Text: textFilesHealthy.Text()}, Files: c.files, UnderReplicated: c.degraded, Unavailable: c.unavailable, Nodes: []NodeStatus{}}
+	out := &Status{Text: textFilesHealthy.Text(), Files: c.files, UnderReplicated: c.degraded, Unavailable: c.unavailable, Nodes: []NodeStatus{}}
 	if out.Failed = c.degraded+c.unavailable > 0; out.Failed {
 		out.Text = textFilesDegraded.Text()
 	} else if len(c.unchecked) > 0 {
@@ -304,7 +304,7 @@ type Problem struct {
 
 func (f *Feature) opProblems(ctx context.Context, _ *operation.None) (*Problems, error) {
 	c := f.freshCensus(ctx)
-	out := &Problems{Sentence: operation.Sentence{Text: fmt.Sprintf("%d unavailable, %d under-replicated", c.unavailable, c.degraded)}, Files: append([]Problem{}, c.problems...)}
+	out := &Problems{Text: fmt.Sprintf("%d unavailable, %d under-replicated", c.unavailable, c.degraded), Files: append([]Problem{}, c.problems...)}
 	if len(c.problems) < c.unavailable+c.degraded {
 		out.Text += fmt.Sprintf("; at most %d of each are shown", maxListed)
 	}
@@ -360,7 +360,7 @@ func (f *Feature) opVerify(ctx context.Context, in *VerifyRequest) (*Verified, e
 	if ctx.Err() != nil {
 		return nil, fault.New(fault.Timeout, "file.verify", in.File, "the verification timed out; muster file verify without a file checks all files in the background")
 	}
-	out := &Verified{Sentence: operation.Sentence{Text: textFilesVerified.Text()}}
+	out := &Verified{Text: textFilesVerified.Text()}
 	for i, name := range names {
 		result := "intact"
 		if errs[i] != nil {
@@ -376,7 +376,7 @@ func (f *Feature) startScrub(ctx context.Context) *Verified {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	started, l := f.r.CallNodes(ctx, scrubQuery, nil), f.layout(0)
-	out := &Verified{Sentence: operation.Sentence{Text: textFilesScrubStarted.Text()}}
+	out := &Verified{Text: textFilesScrubStarted.Text()}
 	for _, id := range slices.Sorted(maps.Keys(l.nodes)) {
 		result := "started"
 		if _, ok := started[id]; !ok || !l.serves(id) {

@@ -66,7 +66,7 @@ func (f *Feature) restore(ctx context.Context, in *accountapi.Restore) (*account
 	if err != nil {
 		return nil, err
 	}
-	out := &accountapi.Renamed{Sentence: operation.Sentence{Text: textRestored.Text(to)}, User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}
+	out := &accountapi.Renamed{Text: textRestored.Text(to), User: to, Complete: f.awaitMessages(ctx, d.Alias, to)}
 	if inPlace {
 		out.Text = textRestoredInPlace.Text(out.Text)
 	}

@@ -58,7 +58,7 @@ func (f *Feature) rename(ctx context.Context, in *accountapi.Rename) (*accountap
 			return nil, err
 		}
 	}
-	out := &accountapi.Renamed{Sentence: operation.Sentence{Text: textRenamed.Text(from, to)}, User: to, Complete: f.awaitMessages(ctx, from, to)}
+	out := &accountapi.Renamed{Text: textRenamed.Text(from, to), User: to, Complete: f.awaitMessages(ctx, from, to)}
 	if !out.Complete {
 		out.Text = textMoving.Text(out.Text)
 	}

@@ -135,12 +135,12 @@ func (f *Feature) callUserSync(ctx context.Context, body []byte) *UserStatus {
 			return out
 		}
 	}
-	return &UserStatus{Sentence: operation.Sentence{Text: textUsersNoNode.Text()}, Verdict: operation.Verdict{Failed: true}}
+	return &UserStatus{Text: textUsersNoNode.Text(), Failed: true}
 }
 
 func (f *Feature) userStatus(ctx context.Context, _ *operation.None) (*UserStatus, error) {
 	if err := f.checkSync(); err != nil && !f.syncsUsers() {
-		return &UserStatus{Sentence: operation.Sentence{Text: textUsersOff.Text()}}, nil
+		return &UserStatus{Text: textUsersOff.Text()}, nil
 	}
 	return f.callUserSync(ctx, nil), nil
 }

@@ -72,9 +72,9 @@ func (f *Feature) preview(ctx context.Context, in *PreviewRequest) (*Preview, er
 	if len(all)+p.unchanged == 0 && !in.Local {
 		text = textNoUsers.Text()
 	}
-	return &Preview{Sentence: operation.Sentence{Text: text},
+	return &Preview{Text: text,
 		Renames: len(p.renames), Conflicts: len(p.conflicts), Missing: len(p.missing), Domains: append([]string{}, p.domains...),
-		Users: append([]Line{}, all[:min(len(all), limit)]...), Cutoff: operation.Cutoff{More: len(all) > limit}}, nil
+		Users: append([]Line{}, all[:min(len(all), limit)]...), More: len(all) > limit}, nil
 }
 
 // ChangeRequest is the input of scheme.change.
@@ -165,7 +165,7 @@ type Status struct {
 func (f *Feature) status(context.Context, *struct{}) (*Status, error) {
 	r := f.r.State()
 	p, scheme := state.Latest(r), user.Scheme.Get(r, 0)
-	out := &Status{Sentence: operation.Sentence{Text: textCurrent.Text(scheme)}, Scheme: scheme, Started: p.Started, Renamed: p.Renamed, Remaining: p.Remaining, Skipped: []Skip{}}
+	out := &Status{Text: textCurrent.Text(scheme), Scheme: scheme, Started: p.Started, Renamed: p.Renamed, Remaining: p.Remaining, Skipped: []Skip{}}
 	if p.Remaining > 0 {
 		out.Text = textChanging.Text(scheme, p.Renamed, p.Renamed+p.Skipped+p.Remaining)
 	}

@@ -132,5 +132,5 @@ func (f *Feature) unbind(ctx context.Context, in *Unbind) (*ssoapi.Done, error) 
 			return nil, err
 		}
 	}
-	return &ssoapi.Done{Sentence: operation.Sentence{Text: textUnbound.Text(len(names))}}, nil
+	return &ssoapi.Done{Text: textUnbound.Text(len(names))}, nil
 }

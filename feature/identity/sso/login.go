@@ -344,6 +344,6 @@ func (f *Feature) fingerprint(idp *ssopb.Provider) []byte {
 
 // testPath returns the path and query at which a browser starts a test login.
 func (f *Feature) testPath(tester string) string {
-	ticket := f.sign(signedTest, pending{SAMLIntent: auth.SAMLIntent{For: auth.ForTest, Tester: tester}, Begun: time.Now()})
+	ticket := f.sign(signedTest, pending{For: auth.ForTest, Tester: tester, Begun: time.Now()})
 	return auth.SAMLLoginPath + "?" + url.Values{"for": {auth.ForTest}, "ticket": {ticket}}.Encode()
 }

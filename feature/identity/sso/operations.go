@@ -100,7 +100,7 @@ func (f *Feature) metadata(ctx context.Context, _ *operation.None) (*ssoapi.Done
 		return nil, err
 	}
 	document, err := f.Metadata()
-	return &ssoapi.Done{Sentence: operation.Sentence{Text: string(document)}}, err
+	return &ssoapi.Done{Text: string(document)}, err
 }
 
 func (f *Feature) importMetadata(ctx context.Context, in *ssoapi.Import) (*ssoapi.Status, error) {
@@ -147,11 +147,11 @@ func (f *Feature) testLogin(ctx context.Context, _ *operation.None) (*ssoapi.Tes
 	case host == "":
 		return nil, fault.New(fault.NotAllowed, "sso.test-login", "", "no node has an HTTPS address: set https.listen or sso.urls")
 	}
-	return &ssoapi.TestLogin{Sentence: operation.Sentence{Text: "Open this URL in a browser within 15 minutes, and log in at the IdP as an administrator."}, URL: "https://" + host + f.testPath(operation.CallerOf(ctx).Name)}, nil
+	return &ssoapi.TestLogin{Text: "Open this URL in a browser within 15 minutes, and log in at the IdP as an administrator.", URL: "https://" + host + f.testPath(operation.CallerOf(ctx).Name)}, nil
 }
 
 func (f *Feature) configure(ctx context.Context, change *ssopb.Configure, done string) (*ssoapi.Done, error) {
-	return &ssoapi.Done{Sentence: operation.Sentence{Text: done}}, f.router.Propose(ctx, state.ConfigureEntry(change))
+	return &ssoapi.Done{Text: done}, f.router.Propose(ctx, state.ConfigureEntry(change))
 }
 
 func (f *Feature) enable(ctx context.Context, _ *operation.None) (*ssoapi.Done, error) {

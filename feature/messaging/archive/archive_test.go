@@ -26,7 +26,7 @@ func form(fields ...string) string {
 	for _, f := range fields {
 		name, values, _ := strings.Cut(f, "=")
 		fmt.Fprintf(&b, "<field var='%s'>", name)
-		for _, v := range strings.Split(values, "|") {
+		for v := range strings.SplitSeq(values, "|") {
 			fmt.Fprintf(&b, "<value>%s</value>", v)
 		}
 		b.WriteString("</field>")

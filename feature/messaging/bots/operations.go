@@ -195,7 +195,7 @@ func (f *Feature) grantWebhook(ctx context.Context, c *state.Credential) (*Webho
 	c.Target = target.String()
 	node, _ := cluster.NodeByID(f.r.State(), f.r.Node())
 	url := "https://" + cmp.Or(router.PublicAddr(node, "https"), node.Name) + botapi.HookPath + issue(c)
-	out := &Webhook{ID: c.Id, URL: url, Sentence: operation.Sentence{Text: textShownOnce.Text()}}
+	out := &Webhook{ID: c.Id, URL: url, Text: textShownOnce.Text()}
 	if room, ok := roomstate.Get(f.r.State(), target); ok && !rooms.ModeratorsMentionAll(room.Config) {
 		out.Warning = textNoMentions.Text()
 	}

@@ -16,8 +16,8 @@ func TestOperationsHideContents(t *testing.T) {
 		}
 		line := out.Field(0).Type.Elem()
 		var names []string
-		for i := range line.NumField() {
-			names = append(names, line.Field(i).Name)
+		for field := range line.Fields() {
+			names = append(names, field.Name)
 		}
 		if want := []string{"Node", "Readers", "Items", "Bytes", "Changed"}; !slices.Equal(names, want) {
 			t.Errorf("%s shows %v, not %v: what people keep is theirs", o.Name, names, want)

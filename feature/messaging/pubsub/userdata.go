@@ -95,15 +95,15 @@ func exportItems(r fsm.Reader, who jid.JID, b *stanza.Builder, from int) (next i
 		var all []state.Item
 		state.Newest(r, who, n.Name, 0, func(it state.Item) bool { all = append(all, it); return true })
 		b.Open("items", "", "node", n.Name)
-		for i := len(all) - 1; i >= 0; i-- {
+		for _, a := range slices.Backward(all) {
 			if place++; place <= from {
 				continue
 			}
-			if size += len(all[i].XML); size > userdata.PartBytes && size > len(all[i].XML) {
+			if size += len(a.XML); size > userdata.PartBytes && size > len(a.XML) {
 				b.Close()
 				return place - 1
 			}
-			b.Open("item", "", "id", all[i].ID, "publisher", all[i].Author).Raw(all[i].XML).Close()
+			b.Open("item", "", "id", a.ID, "publisher", a.Author).Raw(a.XML).Close()
 		}
 		b.Close()
 	}

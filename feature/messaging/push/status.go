@@ -49,7 +49,7 @@ func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
 			counts[ServiceStatus{Domain: host, OK: allowed, Problem: textPushNotHost.Text()}]++
 		}
 	})
-	out := &Status{Sentence: operation.Sentence{Text: textPushAllowed.Text()}, Services: []ServiceStatus{}}
+	out := &Status{Text: textPushAllowed.Text(), Services: []ServiceStatus{}}
 	for _, s := range slices.SortedFunc(maps.Keys(counts), func(a, b ServiceStatus) int { return strings.Compare(a.Domain, b.Domain) }) {
 		if s.Registrations = counts[s]; s.OK {
 			s.Problem = ""

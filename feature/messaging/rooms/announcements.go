@@ -14,7 +14,6 @@ import (
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/log"
 	"muster/router"
@@ -201,12 +200,12 @@ func (f *Feature) opAddPoster(ctx context.Context, q *roomsapi.RoomPosters) (*ro
 	if room.Config.GetAnnouncements() {
 		text = textPostersAdded
 	}
-	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: text.Text()}}, err
+	return &roomsapi.GroupResult{Text: text.Text()}, err
 }
 
 func (f *Feature) opRemovePoster(ctx context.Context, q *roomsapi.RoomPosters) (*roomsapi.GroupResult, error) {
 	_, err := f.changePosters(ctx, "room.remove-poster", q, true)
-	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: textPostersRemoved.Text()}}, err
+	return &roomsapi.GroupResult{Text: textPostersRemoved.Text()}, err
 }
 
 func (f *Feature) changePosters(ctx context.Context, op string, q *roomsapi.RoomPosters, remove bool) (room state.Room, err error) {

@@ -10,7 +10,6 @@ import (
 	"muster/fsm/config"
 	"muster/internal/admin/roomsapi"
 	"muster/internal/jid"
-	"muster/internal/operation"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -81,7 +80,7 @@ func (f *Feature) opAttendance(_ context.Context, q *roomsapi.AttendanceQuery) (
 	if err != nil {
 		return nil, err
 	}
-	out := &roomsapi.Attendance{Entries: []roomsapi.AttendanceEntry{}, Overflow: operation.Overflow{More: !page.Complete}}
+	out := &roomsapi.Attendance{Entries: []roomsapi.AttendanceEntry{}, More: !page.Complete}
 	for i := range page.Messages {
 		if e, ok := attendanceOf(&page.Messages[i]); ok {
 			out.Entries = append(out.Entries, e)

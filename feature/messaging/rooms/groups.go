@@ -10,7 +10,6 @@ import (
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/router"
 )
@@ -68,7 +67,7 @@ func (f *Feature) opAddGroup(ctx context.Context, q *roomsapi.RoomGroup) (*rooms
 	if own := int(room.Config.MaxOccupants); own > 0 && own < g.Members && own < int(f.r.Live().Int(maxOccupants)) {
 		said = textGroupAddedTight.Text(g.Name, own)
 	}
-	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: said}}, f.change(ctx, state.Change{Room: room.JID, AddGroup: g.ID})
+	return &roomsapi.GroupResult{Text: said}, f.change(ctx, state.Change{Room: room.JID, AddGroup: g.ID})
 }
 
 func (f *Feature) opRemoveGroup(ctx context.Context, q *roomsapi.RoomGroup) (*roomsapi.GroupResult, error) {
@@ -90,7 +89,7 @@ func (f *Feature) opRemoveGroup(ctx context.Context, q *roomsapi.RoomGroup) (*ro
 	if g.ID == room.OwningGroup.GetId() {
 		return nil, fault.New(fault.NotAllowed, "room.remove-group", g.Name, textOwningGroup.Text())
 	}
-	return &roomsapi.GroupResult{Sentence: operation.Sentence{Text: textGroupRemoved.Text(g.Name)}}, f.change(ctx, state.Change{Room: room.JID, RemoveGroup: g.ID})
+	return &roomsapi.GroupResult{Text: textGroupRemoved.Text(g.Name)}, f.change(ctx, state.Change{Room: room.JID, RemoveGroup: g.ID})
 }
 
 // roomGroupsChanged follows the log: a room has gained or lost a group.

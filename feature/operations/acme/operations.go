@@ -42,7 +42,7 @@ type Status struct {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.enabled() {
-		return &Status{Sentence: operation.Sentence{Text: textOff.Text()}}, nil
+		return &Status{Text: textOff.Text()}, nil
 	}
 	p, err := f.plan()
 	if err != nil {
@@ -70,7 +70,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
-	out := &operation.TestReport{Sentence: operation.Sentence{Text: textOff.Text()}, Steps: []operation.Step{}}
+	out := &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}
 	if f.store == nil || live.String(setDirectory) == "" {
 		return out, nil
 	}

@@ -25,7 +25,7 @@ func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*backu
 		if f.guarded() {
 			return nil, fault.New(fault.Unavailable, "backup.confirm-restore", "", "the node is still starting, so nothing was confirmed; retry when muster status shows it as ready")
 		}
-		return &backupsapi.Done{Sentence: operation.Sentence{Text: "No restore is awaiting confirmation."}}, nil
+		return &backupsapi.Done{Text: "No restore is awaiting confirmation."}, nil
 	}
 	deferred := restore.CountDeferred(f.r.State())
 	if err := f.r.Propose(ctx, restore.ConfirmEntry()); err != nil {
@@ -35,7 +35,7 @@ func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*backu
 	if deferred > 0 {
 		text += " Running " + plural.Count(deferred, "deferred deletion", "deferred deletions") + "."
 	}
-	return &backupsapi.Done{Sentence: operation.Sentence{Text: text}}, nil
+	return &backupsapi.Done{Text: text}, nil
 }
 
 func (f *Feature) restoreAlarms() []monitor.Alarm {

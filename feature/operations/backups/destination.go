@@ -183,7 +183,7 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*backupsapi.Done
 		return nil, err
 	}
 	if f.guarded() {
-		return &backupsapi.Done{Sentence: operation.Sentence{Text: "This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed." + f.privateTmpWarning()}}, nil
+		return &backupsapi.Done{Text: "This node can list " + store.String() + ". The write test was skipped because the restore is not confirmed." + f.privateTmpWarning()}, nil
 	}
 	name, content := "muster-test-"+f.node()+".txt", "Muster backup destination test\n"
 	if err := store.Put(ctx, name, int64(len(content)), strings.NewReader(content)); err != nil {
@@ -198,9 +198,9 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*backupsapi.Done
 		return failed("read from", err)
 	}
 	if err := store.Delete(ctx, name); errors.Is(err, backupstore.ErrLocked) {
-		return &backupsapi.Done{Sentence: operation.Sentence{Text: "This node can list, write and read files in " + store.String() + ". Objects there are locked, so backups are deleted when their lock ends."}}, nil
+		return &backupsapi.Done{Text: "This node can list, write and read files in " + store.String() + ". Objects there are locked, so backups are deleted when their lock ends."}, nil
 	} else if err != nil {
 		return failed("delete from", err)
 	}
-	return &backupsapi.Done{Sentence: operation.Sentence{Text: "This node can list, write, read and delete files in " + store.String() + "." + f.privateTmpWarning()}}, nil
+	return &backupsapi.Done{Text: "This node can list, write, read and delete files in " + store.String() + "." + f.privateTmpWarning()}, nil
 }

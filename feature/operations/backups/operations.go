@@ -362,7 +362,7 @@ func (f *Feature) writeNow(ctx context.Context, in *backupsapi.Written) (*backup
 			text += " Warning: " + fault.Explain(err) + "."
 		}
 	}
-	return &backupsapi.Done{Sentence: operation.Sentence{Text: text}}, nil
+	return &backupsapi.Done{Text: text}, nil
 }
 
 // HasPassphrase reports whether daily backups have one.

@@ -292,5 +292,5 @@ func (f *Feature) initRepository(ctx context.Context, _ *operation.None) (*backu
 	}
 	f.reprobe.Store(true)
 	f.clearStray()
-	return &backupsapi.Done{Sentence: operation.Sentence{Text: "Backups are stored in repository " + id + " in " + store.String() + "."}}, nil
+	return &backupsapi.Done{Text: "Backups are stored in repository " + id + " in " + store.String() + "."}, nil
 }

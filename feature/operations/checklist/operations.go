@@ -45,11 +45,11 @@ func (f *Feature) list(ctx context.Context, _ *struct{}) (*checklistapi.List, er
 }
 
 func (f *Feature) dismiss(ctx context.Context, in *checklistapi.Choice) (*checklistapi.Done, error) {
-	return &checklistapi.Done{Sentence: operation.Sentence{Text: textDismissed.Text(in.Item)}}, f.store(ctx, in.Item, true)
+	return &checklistapi.Done{Text: textDismissed.Text(in.Item)}, f.store(ctx, in.Item, true)
 }
 
 func (f *Feature) restore(ctx context.Context, in *checklistapi.Choice) (*checklistapi.Done, error) {
-	return &checklistapi.Done{Sentence: operation.Sentence{Text: textRestored.Text(in.Item)}}, f.store(ctx, in.Item, false)
+	return &checklistapi.Done{Text: textRestored.Text(in.Item)}, f.store(ctx, in.Item, false)
 }
 
 // store dismisses or restores an item by compare-and-swap, so that no concurrent change is lost.

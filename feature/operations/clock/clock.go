@@ -79,7 +79,7 @@ type Jump struct {
 
 func (f *Feature) status(context.Context, *operation.None) (*Status, error) {
 	now := time.Now()
-	s := &Status{Sentence: operation.Sentence{Text: textCorrect.Text()}, NodeClock: rounded(now), ControlLog: rounded(f.r.State().Clock().Now),
+	s := &Status{Text: textCorrect.Text(), NodeClock: rounded(now), ControlLog: rounded(f.r.State().Clock().Now),
 		Deletion: rounded(compliance.DeletionTime(f.r.State(), now)), Jumps: []Jump{}}
 	if messages := f.r.Messages(); messages != nil {
 		s.MessageLog = rounded(messages.Clock().Now)

@@ -131,7 +131,7 @@ func summarize(rows []Server) *Status {
 			failing = append(failing, row.System)
 		}
 	}
-	out := &Status{Sentence: operation.Sentence{Text: textWorking.Text()}, Servers: []Server{}}
+	out := &Status{Text: textWorking.Text(), Servers: []Server{}}
 	for _, row := range rows {
 		if usedOn[[2]string{row.System, row.Node}] {
 			out.Servers = append(out.Servers, row)

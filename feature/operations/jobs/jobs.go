@@ -217,7 +217,7 @@ func (f *Feature) list(ctx context.Context, q *Query) (*List, error) {
 	if q.Job != "" && len(all) == 0 {
 		return nil, fault.New(fault.NotFound, "job.list", q.Job, "there is no such job: list them with muster job list")
 	}
-	out := &List{Sentence: operation.Sentence{Text: summary(all)}, Jobs: all}
+	out := &List{Text: summary(all), Jobs: all}
 	if len(silent) > 0 {
 		out.Text = textSilent.Text(out.Text, strings.Join(silent, ", "))
 	}

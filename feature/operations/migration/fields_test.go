@@ -38,7 +38,7 @@ func TestExportKeepsLDAPEntryAndEmailOrigin(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	im := imported{Import: userdata.Import{User: jid.MustParse("mo@example.com")}, el: el}
+	im := imported{User: jid.MustParse("mo@example.com"), el: el}
 	got, err := im.newUser()
 	if err != nil {
 		t.Fatal(err)

@@ -38,9 +38,9 @@ type mailer struct {
 }
 
 func (f *Feature) mailer(live *config.Live, secret string) mailer {
-	m := mailer{to: split(live.String(setMailTo)), from: live.String(setMailFrom), tokens: &f.tokens, hub: f.hub}
-	m.mailAccount = mailAccount{user: live.String(setMailUser), password: secret, trusts: live.String(setAuthorities),
-		tokenURL: live.String(setMailTokenURL), clientID: live.String(setMailClientID)}
+	m := mailer{to: split(live.String(setMailTo)), from: live.String(setMailFrom), tokens: &f.tokens, hub: f.hub,
+		mailAccount: mailAccount{user: live.String(setMailUser), password: secret, trusts: live.String(setAuthorities),
+			tokenURL: live.String(setMailTokenURL), clientID: live.String(setMailClientID)}}
 	m.server, _ = parseServer(live.String(setMailServer), mailPorts)
 	if m.from == "" && len(m.to) > 0 {
 		m.from = m.to[0]

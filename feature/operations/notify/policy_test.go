@@ -69,7 +69,7 @@ func TestMailClasses(t *testing.T) {
 				box.serve(c)
 			}
 		}()
-		m := mailer{mailAccount: mailAccount{server: to, user: "u", password: tt.password, trusts: authority}, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}}
+		m := mailer{server: to, user: "u", password: tt.password, trusts: authority, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}}
 		m.postponed = &postponed{}
 		err := m.send(t.Context(), &trail{channel: mail}, []Message{example})
 		ln.Close()

@@ -216,7 +216,7 @@ func TestMail(t *testing.T) {
 					box.serve(c)
 				}
 			}()
-			m := mailer{mailAccount: mailAccount{server: to, user: "u", password: tc.password, trusts: authority}, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}}
+			m := mailer{server: to, user: "u", password: tc.password, trusts: authority, from: "muster@example.com", to: []string{"a@example.com", "b@example.com"}}
 			if tc.password == "" {
 				m.user = ""
 			}

@@ -56,8 +56,7 @@ func newWebhook(hub *outside.Hub, address, secret, authorities string) sender {
 		client := http.Client{Transport: web, CheckRedirect: func(*http.Request, []*http.Request) error { return http.ErrUseLastResponse }}
 		answer, err := client.Do(r)
 		if err != nil {
-			var of *url.Error
-			if errors.As(err, &of) { // it names the address, with its secret
+			if of, ok := errors.AsType[*url.Error](err); ok { // it names the address, with its secret
 				err = of.Err
 			}
 			if n := len(t.steps); n > 0 && strings.HasPrefix(t.steps[n-1].Result, "FAILED") {

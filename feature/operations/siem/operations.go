@@ -50,7 +50,7 @@ func (f *Feature) answerProblem([]byte) []byte {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	q := f.queue()
-	out := &Status{Sentence: operation.Sentence{Text: textOff.Text()}, Server: q.Server, Queued: q.Len(), Oldest: f.oldest().Truncate(time.Second), Lost: q.Lost - q.Accepted}
+	out := &Status{Text: textOff.Text(), Server: q.Server, Queued: q.Len(), Oldest: f.oldest().Truncate(time.Second), Lost: q.Lost - q.Accepted}
 	if q.Server == "" {
 		return out, nil
 	}
@@ -75,7 +75,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 
 func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestReport, error) {
 	live := f.router.Live().With(draft.Settings(ctx))
-	out, server := &operation.TestReport{Sentence: operation.Sentence{Text: textOff.Text()}, Steps: []operation.Step{}}, live.String(audit.Server)
+	out, server := &operation.TestReport{Text: textOff.Text(), Steps: []operation.Step{}}, live.String(audit.Server)
 	if server == "" {
 		return out, nil
 	}

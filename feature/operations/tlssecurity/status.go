@@ -180,7 +180,7 @@ func (f *Feature) profile() tlspolicy.Profile { return f.r.Live().TLS().Profile(
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	r, profile := f.collect(ctx, ""), string(f.profile())
-	s := &Status{Sentence: operation.Sentence{Text: textProfile.Text(profile)}, Profile: profile, Peers: r.Peers, CRLs: r.CRLs, Overflow: operation.Overflow{More: r.More}}
+	s := &Status{Text: textProfile.Text(profile), Profile: profile, Peers: r.Peers, CRLs: r.CRLs, More: r.More}
 	if len(r.silent) > 0 {
 		s.Text = textSilent.Text(profile, strings.Join(r.silent, ", "))
 	}
@@ -199,7 +199,7 @@ func (r report) warnOfDeltas(text string) string {
 // refresh succeeds only if every node has current CRLs afterwards.
 func (f *Feature) refresh(ctx context.Context, _ *operation.None) (*Status, error) {
 	if strings.TrimSpace(f.r.Live().String(setSources)) == "" {
-		return &Status{Sentence: operation.Sentence{Text: textNoCRLs.Text()}, Profile: string(f.profile())}, nil
+		return &Status{Text: textNoCRLs.Text(), Profile: string(f.profile())}, nil
 	}
 	r := f.collect(ctx, askReload)
 	missed := r.silent
@@ -215,5 +215,5 @@ func (f *Feature) refresh(ctx context.Context, _ *operation.None) (*Status, erro
 			return nil, fault.New(fault.Unavailable, "tls.refresh", "", textProblem.Text(c.Node, c.Source, c.Problem))
 		}
 	}
-	return &Status{Sentence: operation.Sentence{Text: r.warnOfDeltas(textReloaded.Text())}, Profile: string(f.profile()), CRLs: r.CRLs}, nil
+	return &Status{Text: r.warnOfDeltas(textReloaded.Text()), Profile: string(f.profile()), CRLs: r.CRLs}, nil
 }

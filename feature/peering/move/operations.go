@@ -242,7 +242,7 @@ func (f *Feature) status(_ context.Context, in *Filter) (*Status, error) {
 	active := len(all)
 	state.EachFinished(r, add)
 	slices.SortStableFunc(all[active:], func(a, b *state.Move) int { return cmp.Compare(b.Advanced, a.Advanced) })
-	out := &Status{Sentence: operation.Sentence{Text: textStatus.Text(active, count[state.Done], count[state.Cancelled])}, Moves: []Progress{}, Cutoff: operation.Cutoff{More: len(all) > maxUsers}}
+	out := &Status{Text: textStatus.Text(active, count[state.Done], count[state.Cancelled]), Moves: []Progress{}, More: len(all) > maxUsers}
 	for _, m := range all[:min(len(all), maxUsers)] {
 		phase := phaseNames[m.Phase]
 		if m.Phase == state.Switching && user.Departing(r, m.User) {

@@ -83,7 +83,7 @@ func (l *link) unreachable() error {
 // send transmits a stanza. id is zero for a transient one, and number is that of a room's persisted message.
 // Without a stream a queued stanza fails at once, and a transient one waits until the link is down.
 func (l *link) send(p *stanza.Packet, id router.Transfer, number uint64, done func(error)) {
-	o := &outgoing{header: header{id: id, queued: id.Time != 0}, accounts: l.f.accountsOf(l.id, p, id), xml: p.AppendTo(make([]byte, 0, p.Size())), done: done}
+	o := &outgoing{id: id, queued: id.Time != 0, accounts: l.f.accountsOf(l.id, p, id), xml: p.AppendTo(make([]byte, 0, p.Size())), done: done}
 	switch {
 	case o.queued || p.Kind != stanza.KindMessage:
 	case number != 0:

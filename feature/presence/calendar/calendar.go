@@ -51,7 +51,7 @@ var (
 
 // checkMeans says what is wrong with a list of entries.
 func checkMeans(text string) error {
-	for _, word := range strings.Fields(text) {
+	for word := range strings.FieldsSeq(text) {
 		if !slices.Contains(meanings, freebusy.Status(word)) {
 			return errMeans
 		}

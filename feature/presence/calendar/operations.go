@@ -3,6 +3,7 @@ package calendar
 import (
 	"context"
 	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -103,7 +104,7 @@ type Mailbox struct {
 
 // report is what the node that reads knows.
 func (w *watch) report(now time.Time) *known {
-	out := &known{Status: Status{Mailboxes: []Mailbox{}}, asked: map[string]float64{}}
+	out := &known{Mailboxes: []Mailbox{}, asked: map[string]float64{}}
 	node, _ := cluster.NodeByID(w.f.router.State(), w.f.router.Node())
 	out.Node = node.Name
 	w.mu.Lock()
@@ -137,9 +138,8 @@ func (w *watch) report(now time.Time) *known {
 	if trouble != nil {
 		out.Problem, out.Next = sentence(trouble), now.Add(w.f.server.System().Delay())
 	}
-	for outcome, n := range w.asked { // order: copied
-		out.asked[outcome] = n
-	}
+	// order: copied
+	maps.Copy(out.asked, w.asked)
 	switch {
 	case out.off:
 		out.Text = noServer
@@ -190,7 +190,7 @@ func (f *Feature) answerWatch([]byte) []byte {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.On() {
-		return &Status{Sentence: operation.Sentence{Text: noServer}, Mailboxes: []Mailbox{}}, nil
+		return &Status{Text: noServer, Mailboxes: []Mailbox{}}, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
@@ -200,7 +200,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 			return &s, nil
 		}
 	}
-	return &Status{Sentence: operation.Sentence{Text: textCalendarNoNode.Text()}, Mailboxes: []Mailbox{}}, nil
+	return &Status{Text: textCalendarNoNode.Text(), Mailboxes: []Mailbox{}}, nil
 }
 
 // Query says how far to go.
@@ -230,16 +230,16 @@ func (f *Feature) test(ctx context.Context, q *Query) (*operation.TestReport, er
 			return nil, err
 		}
 		if mailbox = f.mailboxWith(f.router.Live().With(draft.Settings(ctx)), u); mailbox == "" {
-			return &operation.TestReport{Sentence: operation.Sentence{Text: "The calendar of " + u.Name + " is not read: the user has no presence, or calendar presence is off for the user (muster calendar person)."}, Steps: []operation.Step{}}, nil
+			return &operation.TestReport{Text: "The calendar of " + u.Name + " is not read: the user has no presence, or calendar presence is off for the user (muster calendar person).", Steps: []operation.Step{}}, nil
 		}
 		if !state.ValidMailbox(mailbox) {
-			return &operation.TestReport{Sentence: operation.Sentence{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not a valid mailbox address."}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{}}, nil
+			return &operation.TestReport{Text: "The calendar of " + u.Name + " cannot be read: " + mailbox + " is not a valid mailbox address.", Failed: true, Steps: []operation.Step{}}, nil
 		}
 	}
 	if f.server == nil || !f.On() && !draft.In(ctx) {
-		return &operation.TestReport{Sentence: operation.Sentence{Text: noServer}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{}}, nil
+		return &operation.TestReport{Text: noServer, Failed: true, Steps: []operation.Step{}}, nil
 	}
-	out := &operation.TestReport{Sentence: operation.Sentence{Text: textCalendarTestPassed.Text()}, Steps: []operation.Step{}}
+	out := &operation.TestReport{Text: textCalendarTestPassed.Text(), Steps: []operation.Step{}}
 	if mailbox == "" {
 		out.Text = textCalendarTestUnread.Text()
 	}

@@ -139,7 +139,7 @@ func (c *callbacks) acquire(e *state.Endpoint) *destination {
 	defer c.mu.Unlock()
 	d := c.endpoints[e.Id]
 	if d == nil || d.url != e.Url { // IDs are reused
-		d = &destination{slots: make(chan struct{}, parallelCalls), url: e.Url, failure: failure{Endpoint: e.Id, Application: e.Application}}
+		d = &destination{slots: make(chan struct{}, parallelCalls), url: e.Url, Endpoint: e.Id, Application: e.Application}
 		c.endpoints[e.Id] = d
 	}
 	d.waiting++

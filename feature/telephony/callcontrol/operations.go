@@ -233,7 +233,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
-	out := &Status{Sentence: operation.Sentence{Text: textOff.Text()}, Services: []string{}, Nodes: []NodeStatus{}}
+	out := &Status{Text: textOff.Text(), Services: []string{}, Nodes: []NodeStatus{}}
 	if !f.CallControlEnabled() {
 		return out, nil
 	}
@@ -258,13 +258,13 @@ func (f *Feature) test(ctx context.Context, _ *operation.None) (*operation.TestR
 	live := f.router.Live().With(draft.Settings(ctx))
 	me, _ := cluster.NodeByID(f.router.State(), f.router.Node())
 	if !live.Bool(setEnabled) {
-		return &operation.TestReport{Sentence: operation.Sentence{Text: textOff.Text()}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{{Server: me.Name, Step: "settings", Result: "to turn it on, set callcontrol.enabled to true"}}}, nil
+		return &operation.TestReport{Text: textOff.Text(), Failed: true, Steps: []operation.Step{{Server: me.Name, Step: "settings", Result: "to turn it on, set callcontrol.enabled to true"}}}, nil
 	}
 	patterns := operation.Step{Server: me.Name, Step: "allowed numbers", OK: true, Result: live.String(setAllowed)}
 	if patterns.Result == "" {
 		patterns.OK, patterns.Result = false, "every destination is rejected; set callcontrol.allowed_numbers"
 	}
-	out := &operation.TestReport{Sentence: operation.Sentence{Text: textTestPassed.Text()}, Steps: []operation.Step{patterns}}
+	out := &operation.TestReport{Text: textTestPassed.Text(), Steps: []operation.Step{patterns}}
 	steps, usable := []operation.Step{{Server: me.Name, Step: "SIP listener", Result: fault.Public(errNoBackend)}}, false
 	if f.backend != nil {
 		steps, usable = f.backend.Test(ctx)

@@ -135,7 +135,7 @@ func (s *session) monitorStart(_ context.Context, r *csta.Request) ([]*xmltree.E
 	case len(s.monitors) >= maxMonitors:
 		return nil, fault.New(fault.Overloaded, "callcontrol", line, "the call control session has too many CSTA line monitors; stop one first")
 	}
-	m := &lineMonitor{Monitor: csta.Monitor{ID: newID(), Device: device}, session: s, line: line, namespace: r.Namespace, unwatch: func() {},
+	m := &lineMonitor{ID: newID(), Device: device, session: s, line: line, namespace: r.Namespace, unwatch: func() {},
 		settings: f.lineSettings(s.user, line), controlled: map[string]csta.Call{}, observed: map[string]*observedCall{}}
 	s.monitors[m.ID], f.monitors[s.user] = m, append(f.monitors[s.user], m)
 	for _, c := range f.calls(s.user, line) {

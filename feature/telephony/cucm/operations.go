@@ -48,12 +48,12 @@ func (f *Feature) preflight(ctx context.Context, _ *operation.None) (*operation.
 		steps = f.cm.Examine(ctx)
 	}
 	if len(steps) == 0 {
-		return &operation.TestReport{Sentence: operation.Sentence{Text: noCallManager}, Verdict: operation.Verdict{Failed: true}, Steps: []operation.Step{}}, nil
+		return &operation.TestReport{Text: noCallManager, Failed: true, Steps: []operation.Step{}}, nil
 	}
 	if _, err := f.checkDomain(f.r.Live().With(draft.Settings(ctx)).String(setDomain)); err != nil {
 		steps = append(steps, operation.Step{Server: steps[0].Server, Step: "IM domain", Result: fault.Public(err)})
 	}
-	out := &operation.TestReport{Sentence: operation.Sentence{Text: textSyncTestPassed.Text()}, Steps: steps}
+	out := &operation.TestReport{Text: textSyncTestPassed.Text(), Steps: steps}
 	for _, s := range out.Steps {
 		if !s.OK {
 			out.Failed = true
@@ -137,7 +137,7 @@ func (f *Feature) worker(ctx context.Context) (all []progress, node uint32) {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	if !f.there() {
-		return &Status{State: StateOff, Sentence: operation.Sentence{Text: noCallManager}, Problems: []Problem{}, CallManagers: []Manager{}}, nil
+		return &Status{State: StateOff, Text: noCallManager, Problems: []Problem{}, CallManagers: []Manager{}}, nil
 	}
 	all, node := f.worker(ctx)
 	var out *Status
@@ -191,7 +191,7 @@ func (s *Status) with(name string, o *Status) *Status {
 // statusOf tells how it is with one call manager.
 func (f *Feature) statusOf(p progress) *Status {
 	s, complete := state.GetStatus(f.r.State(), p.Name)
-	out := &Status{State: StateGood, Sentence: operation.Sentence{Text: textSyncCurrent.Text()}, Server: p.Server, Release: s.Release, Read: p.Read, Last: p.Success, Failed: p.Failed, Next: p.Next,
+	out := &Status{State: StateGood, Text: textSyncCurrent.Text(), Server: p.Server, Release: s.Release, Read: p.Read, Last: p.Success, Failed: p.Failed, Next: p.Next,
 		People: s.Read, Enabled: s.Enabled, Disabled: s.Disabled, Waiting: s.Losses, Problems: problems(s)}
 	if p.Unread != "" {
 		out.Problems = append(out.Problems, Problem{"", "lines and devices cannot be read and are unchanged: " + p.Unread})

@@ -197,9 +197,8 @@ func (f *follower) settle(ctx context.Context, src Source, b *book) error {
 		if err != nil {
 			return err
 		}
-		for id, p := range again { // order: each goes to its own place
-			b.people[id] = p
-		}
+		// order: each goes to its own place
+		maps.Copy(b.people, again)
 	} else if err := f.ask(ctx, src, missing, b); err != nil {
 		return err
 	}

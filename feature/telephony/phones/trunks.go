@@ -80,7 +80,7 @@ func (f *Feature) testPeers(ctx context.Context, _ *operation.None) (*operation.
 	if f.trunks.test == nil {
 		return nil, fault.New(fault.Unavailable, "sip.test", "", "this node has no SIP service")
 	}
-	out := &operation.TestReport{Sentence: operation.Sentence{Text: textSipTestPassed.Text()}, Steps: []operation.Step{}}
+	out := &operation.TestReport{Text: textSipTestPassed.Text(), Steps: []operation.Step{}}
 	f.trunks.test(ctx, func(server, step, result string, took time.Duration, err error) {
 		if err != nil {
 			out.Text, out.Failed, result = textSipTestFailed.Text(), true, err.Error()

@@ -57,7 +57,7 @@ func (f *Feature) serveStatus([]byte) []byte {
 }
 
 func (f *Feature) status(ctx context.Context, _ *struct{}) (*GatewayStatus, error) {
-	out := &GatewayStatus{Sentence: operation.Sentence{Text: textOff.Text()}, Nodes: []softphone.NodeStatus{}}
+	out := &GatewayStatus{Text: textOff.Text(), Nodes: []softphone.NodeStatus{}}
 	if !f.SoftphoneEnabled() {
 		return out, nil
 	}

@@ -116,7 +116,7 @@ func readConfig(config string) (migrate.Room, []string) {
 		return migrate.Room{MembersOnly: true, Hidden: true, Moderated: true, Anonymous: true, RandomPassword: true, PrivateMessages: "none"},
 			[]string{"the configuration cannot be read, so the room becomes members-only, hidden, moderated and anonymous, with a random password: have an owner configure it"}
 	}
-	c := &roomConfig{Room: migrate.Room{Anonymous: true}}
+	c := &roomConfig{Anonymous: true}
 	for _, field := range roomFields {
 		if v := f.Take(field.option); len(v) > 0 {
 			field.apply(c, v)

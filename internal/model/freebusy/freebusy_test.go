@@ -22,7 +22,7 @@ func TestMerge(t *testing.T) {
 		{"9-10 busy, 11-12 busy", "9-10 11-12"},
 	} {
 		var spans []Span
-		for _, part := range strings.Split(tt.in, ", ") {
+		for part := range strings.SplitSeq(tt.in, ", ") {
 			var from, to int
 			var s string
 			if _, err := fmt.Sscanf(part, "%d-%d %s", &from, &to, &s); err == nil {

@@ -34,7 +34,7 @@ func keepLatest(ctx context.Context, s Store, o Owner, keep int, pool Pool, now 
 func stock(t *testing.T, s Store, now time.Time, labels string) map[string]string {
 	timeline, byName := NewTimeline(acme.ID, ""), map[string]string{}
 	check(t, timeline.WriteHead(t.Context(), s, Head{Point: Point{From: now.Unix()}, Written: now}))
-	for _, label := range strings.Fields(labels) {
+	for label := range strings.FieldsSeq(labels) {
 		var days time.Duration
 		_, _ = fmt.Sscan(label[1:], &days)
 		r := Record{Owner: backupfile.Tag(acme.ID), Taken: now.Add(-days * day), Kind: map[byte]backupfile.Kind{'s': backupfile.Scheduled, 'm': backupfile.Manual, 'a': backupfile.Adopted}[label[0]]}

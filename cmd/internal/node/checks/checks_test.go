@@ -10,7 +10,7 @@ import (
 )
 
 func TestFailoverIsReportedWithoutAlarm(t *testing.T) {
-	nodes := []monitor.HANode{{Node: cluster.Node{Name: "n1", Up: true}}, {Node: cluster.Node{Name: "n2", Up: true, Failover: &cluster.Failover{}}}}
+	nodes := []monitor.HANode{{Name: "n1", Up: true}, {Name: "n2", Up: true, Failover: &cluster.Failover{}}}
 	got := Failovers(monitor.HAFacts{Nodes: nodes}, nil)
 	if len(got) != 1 || got[0].Subject != "n2" || !got[0].Status.Bad() {
 		t.Errorf("results: %+v", got)

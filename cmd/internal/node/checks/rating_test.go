@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"testing"
 
-	"muster/fsm/cluster"
 	"muster/monitor"
 )
 
@@ -27,7 +26,7 @@ func TestRating(t *testing.T) {
 		for i, users := range tc.users {
 			node := fmt.Sprint("node", i)
 			nodes = append(nodes, monitor.NodeAvailability{Node: node, Users: users})
-			facts.Nodes = append(facts.Nodes, monitor.HANode{Node: cluster.Node{Name: node}, HA: tc.ha})
+			facts.Nodes = append(facts.Nodes, monitor.HANode{Name: node, HA: tc.ha})
 		}
 
 		if got := Rating(facts, nodes); len(got) != tc.above {

@@ -78,7 +78,7 @@ func (o *Operator) understand(c adminapi.NewCertificate) (pair tls.Certificate, 
 	ownCertificate := func(d string) bool { return o.p.Certs != nil && o.p.Certs.Others(d) }
 	domains := slices.DeleteFunc(config.Domains(o.p.State), ownCertificate)
 	v := monitor.InspectKeyPair(&pair, c.File, domains, monitor.ExpiryDays.Get(o.p.State, 0), time.Now())
-	out = adminapi.CheckedCertificate{Certificate: adminapi.Certificate{For: "clients", File: c.File, Names: Names(pair.Leaf), NotAfter: pair.Leaf.NotAfter, Problem: v.Text, Notes: notes},
+	out = adminapi.CheckedCertificate{For: "clients", File: c.File, Names: Names(pair.Leaf), NotAfter: pair.Leaf.NotAfter, Problem: v.Text, Notes: notes,
 		NotBefore: pair.Leaf.NotBefore, Key: kindOf(pair.Leaf), Chain: []adminapi.ChainMember{}, Refused: v.Refused}
 	Identify(&out.Certificate, pair.Leaf)
 	if c.Node == "" { // one node's certificate need not name the others

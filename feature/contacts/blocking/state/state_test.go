@@ -25,7 +25,7 @@ func rig(tb testing.TB) *fsmtest.Rig {
 }
 
 func jids(s string) (out []jid.JID) {
-	for _, w := range strings.Fields(s) {
+	for w := range strings.FieldsSeq(s) {
 		out = append(out, jid.MustParse(w))
 	}
 	return out

@@ -61,8 +61,8 @@ func outgoing(r fsm.Reader, prefix []byte) (all []Outgoing) {
 	for key, row := range fsm.Rows[rosterpb.OutboxRow](r, Outbox, prefix) {
 		s := row.Stanza
 		all = append(all, Outgoing{
-			Stanza: Stanza{Type: Type(s.Type), From: mustParse(s.From), To: mustParse(s.To), Local: s.Local, Auto: s.Auto},
-			Key:    string(key), XML: row.Xml, Index: row.Index, Time: row.Time,
+			Type: Type(s.Type), From: mustParse(s.From), To: mustParse(s.To), Local: s.Local, Auto: s.Auto,
+			Key: string(key), XML: row.Xml, Index: row.Index, Time: row.Time,
 		})
 	}
 	return all

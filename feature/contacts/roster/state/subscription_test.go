@@ -66,7 +66,7 @@ func TestNextFollowsTheRFC(t *testing.T) {
 func parseCell(t *testing.T, from State, cell string) (State, Action) {
 	t.Helper()
 	state, act := from, Action{}
-	for _, word := range strings.Fields(cell) {
+	for word := range strings.FieldsSeq(cell) {
 		switch {
 		case word == "-":
 		case word == "pass":

@@ -12,7 +12,7 @@ import (
 )
 
 func TestGolden(t *testing.T) {
-	d := &sipdomain.Dialog{DialogKey: sipdomain.DialogKey{User: goldentest.Alice, Watcher: jid.MustParse("pat@partner.example"), ID: "1"},
+	d := &sipdomain.Dialog{User: goldentest.Alice, Watcher: jid.MustParse("pat@partner.example"), ID: "1",
 		CallID: "c", Local: "<sip:a@example.com>;tag=a", Remote: "<sip:pat@partner.example>;tag=p", Target: "sip:192.0.2.1", Routes: []string{"<sip:192.0.2.2;lr>"},
 		Event: "presence", Seen: 2, Began: time.Unix(1e9, 0), Expires: time.Unix(1e9+3600, 0)}
 	goldentest.Control(t, []fsm.Module{state.Module()},

@@ -11,7 +11,7 @@ import (
 func TestGolden(t *testing.T) {
 	goldentest.Control(t, []fsm.Module{state.Module()},
 		goldentest.Record(state.UpdateEntry(
-			state.Change{Room: desk, User: goldentest.Alice.String(), Record: state.Record{Status: state.Former, Created: 1, Remote: true}, Bookmark: conference},
+			state.Change{Room: desk, User: goldentest.Alice.String(), Status: state.Former, Created: 1, Remote: true, Bookmark: conference},
 			state.Change{Room: desk, User: goldentest.Bob.String()})),
 	)
 }

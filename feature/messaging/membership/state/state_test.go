@@ -31,7 +31,7 @@ func rig(t *testing.T) *fsmtest.Rig {
 }
 
 func joins(room string, created int64) *log.Entry {
-	return state.UpdateEntry(state.Change{Room: room, User: alice.String(), Record: state.Record{Status: state.Member, Created: created}, Bookmark: conference})
+	return state.UpdateEntry(state.Change{Room: room, User: alice.String(), Status: state.Member, Created: created, Bookmark: conference})
 }
 
 func TestOneBookmarkPerMembership(t *testing.T) {

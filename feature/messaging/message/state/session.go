@@ -304,8 +304,8 @@ func addRefusals(tx *fsm.Tx, session uint64, more [][]byte) {
 
 func saveRefusals(tx *fsm.Tx, session uint64, all [][]byte) {
 	size := 0
-	for i := len(all) - 1; i >= 0; i-- {
-		if size += len(all[i]); size > maxRefusals {
+	for i, a := range slices.Backward(all) {
+		if size += len(a); size > maxRefusals {
 			all = all[i+1:]
 			break
 		}

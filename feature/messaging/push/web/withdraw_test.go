@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/messaging/push/alert"
 	"muster/internal/jid"
 	"muster/router/stanza"
 )
@@ -13,7 +12,7 @@ import (
 func TestNotificationReplacedDuringCheck(t *testing.T) {
 	user := jid.MustParse("alice@example.com")
 	notification := func(id string) shownAlert {
-		return shownAlert{Alert: alert.Alert{User: user, Conversation: "bob@example.com", ID: id, Time: time.Now(), Packet: &stanza.Packet{}}}
+		return shownAlert{User: user, Conversation: "bob@example.com", ID: id, Time: time.Now(), Packet: &stanza.Packet{}}
 	}
 	var x shown
 	x.add(notification("old"))

@@ -106,8 +106,8 @@ func New(tb testing.TB) *World {
 func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 	w := &World{Messages: Log{Digests: replication.Report{Equal: true}}, Rig: fsmtest.New(tb, modules.Control()...), Alarms: monitor.NewAlarms(slog.New(slog.DiscardHandler)), Actors: map[string]bool{}}
 	w.Services = []monitor.ServiceStatus{
-		{Name: operate.Essential, Health: monitor.Health{State: monitor.Started, Since: fsmtest.Start}},
-		{Name: "client-connections", Health: monitor.Health{State: monitor.Starting, Reason: "waits for the control log", Since: fsmtest.Start}},
+		{Name: operate.Essential, State: monitor.Started, Since: fsmtest.Start},
+		{Name: "client-connections", State: monitor.Starting, Reason: "waits for the control log", Since: fsmtest.Start},
 	}
 	token := cluster.HashToken([]byte("t"))
 	w.Rig.Must(
