@@ -1,5 +1,5 @@
 // Command musterbench is an XMPP load generator. It reports the server's CPU time per operation, resident memory per
-// session, and latency. It works with any server, so `make bench-peers` measures Muster, ejabberd, Prosody and a bare
+// session, and latency. It works with any server, so `make bench NAME=peers` measures Muster, ejabberd, Prosody and a bare
 // TLS relay in the same way.
 package main
 

@@ -35,7 +35,7 @@ func heapInUse() uint64 {
 	return m.HeapAlloc
 }
 
-// BenchmarkRecord searches and exports 100 days of messages among 1,000 users in the real store: make bench-compliance.
+// BenchmarkRecord searches and exports 100 days of messages among 1,000 users in the real store: make bench NAME=compliance.
 func BenchmarkRecord(b *testing.B) {
 	db, err := store.Open(b.TempDir(), store.Options{CacheBytes: 48 << 20, MemTable: 16 << 20})
 	if err != nil {

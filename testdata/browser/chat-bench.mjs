@@ -1,4 +1,4 @@
-// Measures the web chat's main-thread CPU time with 500 contacts and 50,000 room messages (or MESSAGES): `make bench-chat`.
+// Measures the web chat's main-thread CPU time with 500 contacts and 50,000 room messages (or MESSAGES): `make bench NAME=chat`.
 // The time includes scripts, style, layout and paint, and the measurement's own calls into the page.
 
 import { colleague, createUser, device, liftLimits } from "./chat-devices.mjs";

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Imports one-to-one messages among 1,000 users from PostgreSQL into a demo cluster, twice. `make bench-cisco`.
+# Imports one-to-one messages among 1,000 users from PostgreSQL into a demo cluster, twice. `make bench NAME=cisco`.
 #
 #   testdata/cisco/bench.sh MESSAGES NODES
 set -euo pipefail

@@ -1,4 +1,4 @@
-"""Measure LDAP group synchronization between slapd and one node, beside ldapsearch. `make bench-groups`.
+"""Measure LDAP group synchronization between slapd and one node, beside ldapsearch. `make bench NAME=groups`.
 
 BIN names the directory of muster and musterd. Fails if an unchanged synchronization changes a group.
 """

@@ -1,6 +1,6 @@
 #!/usr/bin/env bash
 # Measures Muster, ejabberd, Prosody and a bare TLS relay by the same load, a few
-# times each and interleaved, and prints one table of medians. `make bench-peers`.
+# times each and interleaved, and prints one table of medians. `make bench NAME=peers`.
 #
 #   ROUNDS=3 SESSIONS=2000 SECS=6 SERVERS="relay muster muster-three ejabberd ejabberd-archive prosody" testdata/peers/run.sh
 #

@@ -445,7 +445,7 @@ func BenchmarkSIPFederation(b *testing.B) {
 	const contacts = 50
 	users := *sipSubscriptions / 2 / contacts
 	if users == 0 {
-		b.Skip("run make bench-sip-federation")
+		b.Skip("run make bench NAME=sip-federation")
 	}
 	g := newSIPRig(b, 1)
 	g.listen(sipPartner)

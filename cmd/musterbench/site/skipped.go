@@ -3,7 +3,7 @@ package site
 import "strings"
 
 const (
-	inGrowthBenchmark = "belongs to the backups, which make bench-growth measures"
+	inGrowthBenchmark = "belongs to the backups, which make bench NAME=growth measures"
 	hasNoRoute        = "has no route in the REST API" // some of these are declared only on a running node
 )
 
@@ -35,9 +35,9 @@ var skipped = byOperation(map[string]string{
 	"would change the site for the other rows": `certs.check certs.forget certs.install certs.request directory.connect file.delete
 		override.end override.set scheme.change services.start services.stop`,
 
-	"is measured by make bench-cisco": `cisco.import cisco.import-check cisco.import-file`,
+	"is measured by make bench NAME=cisco": `cisco.import cisco.import-check cisco.import-file`,
 
-	"is measured by make bench-compliance": `compliance.download`,
+	"is measured by make bench NAME=compliance": `compliance.download`,
 
 	"is measured as the import of rooms": `room.import`,
 

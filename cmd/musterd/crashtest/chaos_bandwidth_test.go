@@ -23,7 +23,7 @@ const (
 	wanLoginsPerSecond = 25
 )
 
-// TestWANBandwidth measures the IP traffic between the sites of a cluster with a witness: make wan.
+// TestWANBandwidth measures the IP traffic between the sites of a cluster with a witness: make bench NAME=wan.
 func TestWANBandwidth(t *testing.T) {
 	if !isolated(t) {
 		return

@@ -13,7 +13,7 @@
 //	go test -tags chaos -v -timeout 90m -run '^TestChaos$' ./cmd/musterd/crashtest
 //
 // CHAOS_ONLY selects cases ("F3,F12"), CHAOS_CLIENTS sets the number of clients (default 40), and CHAOS_LOG sets the
-// nodes' log level. make soak and make bench-growth use the same tag (cmd/musterbench/README.md).
+// nodes' log level. make soak and make bench NAME=growth use the same tag (cmd/musterbench/README.md).
 //
 // The binaries are built first, or taken from the directory MUSTER_BIN. Each test group prints a table of measurements,
 // which is also written to the file MUSTER_REPORT. Invariants: traffic stays on 127.0.0.0/8; every process ends with

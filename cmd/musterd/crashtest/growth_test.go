@@ -42,7 +42,7 @@ type growth struct {
 // TestGrowth measures the operations whose cost may depend on the archive's size. cmd/musterbench/README.md describes the method.
 func TestGrowth(t *testing.T) {
 	if *growthSizes == "" {
-		t.Skip("run make bench-growth")
+		t.Skip("run make bench NAME=growth")
 	}
 	report := newTable("Operations on a large archive", "archive", "operation", "wall time", "CPU time", "peak RSS", "written", "peak disk", "slowest message", "notes")
 	defer report.print(t)

@@ -52,7 +52,7 @@ type workload struct {
 func BenchmarkCoturn(b *testing.B) {
 	bin := os.Getenv("MUSTER_BIN")
 	if bin == "" {
-		b.Skip("run make bench-turn")
+		b.Skip("run make bench NAME=turn")
 	}
 	servers := []process{startMuster(b, filepath.Join(bin, "muster")), startCoturn(b)}
 	for _, w := range []workload{{"video", "UDP", 25, 1200, 200}, {"video", "TCP", 25, 1200, 200}, {"audio", "UDP", 100, 120, 50}} {

@@ -32,7 +32,7 @@ type benchServer struct {
 // BenchmarkCalls compares the bridge with rtpengine. See docs/bench.md for the method.
 func BenchmarkCalls(b *testing.B) {
 	if os.Getenv("MUSTER_BENCH_SOFTPHONE") == "" {
-		b.Skip("run make bench-softphone")
+		b.Skip("run make bench NAME=softphone")
 	}
 	for _, calls := range []int{20, 200} {
 		b.Run(fmt.Sprint(calls, "/muster"), func(b *testing.B) { measure(b, startBridge(b), calls) })
