@@ -24,7 +24,7 @@ done
 for page in docs/*/*.md; do
 	sed 's|](\.\./\.\./|](../|g' "$page" >"$doc/${page#docs/}"
 done
-for page in README.md CHANGELOG.md CONTRIBUTING.md */DESIGN.md */*/DESIGN.md edges/http/*/DESIGN.md cmd/musterbench/README.md; do
+for page in README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md */DESIGN.md */*/DESIGN.md edges/http/*/DESIGN.md cmd/musterbench/README.md; do
 	install -d "$doc/$(dirname "$page")"
 	sed 's|\(](\(\.\./\)*\)docs/|\1|g' "$page" >"$doc/$page"
 done

@@ -20,7 +20,7 @@ func TestInstall(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for name := range strings.FieldsSeq("packaging docs cmd edges feature fsm monitor replication router LICENSE README.md CHANGELOG.md CONTRIBUTING.md") {
+	for name := range strings.FieldsSeq("packaging docs cmd edges feature fsm monitor replication router LICENSE README.md CHANGELOG.md CONTRIBUTING.md SECURITY.md") {
 		if out, err := exec.Command("cp", "-r", filepath.Join(source, name), tree).CombinedOutput(); err != nil {
 			t.Fatal(err, string(out))
 		}
