@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs a backup destination on loopback until it is interrupted. `make destinations` uses it.
+# Runs a backup destination on loopback until it is interrupted. `make suite NAME=backups` uses it.
 #
 #   testdata/destinations.sh s3 DIR ADDRESS     MinIO from conda-forge; access key "muster", secret "muster-secret"
 #   testdata/destinations.sh sftp DIR ADDRESS   Debian's OpenSSH, for the current user and the keys in DIR/authorized_keys

@@ -15,7 +15,7 @@ type scratch struct {
 
 func newScratch(t *testing.T) scratch {
 	s := scratch{t, t.TempDir()}
-	for _, name := range []string{".ci/changed", ".ci/long-steps"} {
+	for _, name := range []string{".ci/changed", ".ci/long-steps", ".ci/run"} {
 		script, err := os.ReadFile("../../" + name)
 		if err != nil {
 			t.Fatal(err)
@@ -40,13 +40,18 @@ func (s scratch) run(script string, args ...string) (output string, ok bool) {
 	return strings.TrimSpace(string(out)), err == nil
 }
 
+func (s scratch) commit() {
+	s.t.Helper()
+	if out, ok := s.run("git init -q && git add . && git -c user.name=test -c user.email=test@example.test -c commit.gpgsign=false commit -qm first"); !ok {
+		s.t.Fatal(out)
+	}
+}
+
 func TestLongSteps(t *testing.T) {
 	s := newScratch(t)
 	s.write("replication/group.go", "package replication\n")
 	s.write("edges/sip/parse_test.go", "func FuzzParse(f *testing.F) {}\n")
-	if out, ok := s.run("git init -q && git add . && git -c user.name=test -c user.email=test@example.test -c commit.gpgsign=false commit -qm first"); !ok {
-		t.Fatal(out)
-	}
+	s.commit()
 	all, _ := s.run(".ci/long-steps")
 	for change, want := range map[string]string{
 		"true":                             "",
@@ -63,5 +68,50 @@ func TestLongSteps(t *testing.T) {
 	}
 	if out, ok := s.run(".ci/long-steps no-such-commit"); ok || !strings.Contains(out, "not a commit") {
 		t.Errorf("an unknown commit: %s", out)
+	}
+}
+
+// fakeSteps stands for .ci/steps. Only interop, with two parts, and fuzz have work. A part notes that it ran, and then
+// runs the script that the test has left for it.
+const fakeSteps = `#!/usr/bin/env bash
+case $1:${2:-} in
+interop:--parts) echo first second ;;
+fuzz:--parts | build:--parts) echo all ;;
+build:) ;;
+*:) echo "$1/$ONLY" >>.cache/ran; [ ! -e ".cache/$ONLY" ] || . ".cache/$ONLY" ;;
+esac
+`
+
+func TestLongCheckResumes(t *testing.T) {
+	if _, err := exec.LookPath("flock"); err != nil {
+		t.Skip("the checks need flock")
+	}
+	s := newScratch(t)
+	s.write(".ci/steps", fakeSteps)
+	s.write(".gitignore", ".cache\n")
+	s.write("router/router.go", "package router\n")
+	s.commit()
+
+	const everything = "fuzz/all interop/first interop/second"
+	for _, run := range []struct {
+		name, change, want string
+		passes             bool
+	}{
+		{"a part fails", "echo false >.cache/second", everything, false},
+		{"the failed part is repeated", "rm .cache/second", "interop/second", true},
+		{"nothing is left", "touch README.md", "", true},
+		{"a new test", "touch router/router_test.go", "fuzz/all", true},
+		{"a change to the programs", "echo >>router/router.go", everything, true},
+		{"a change while a part runs", "echo 'echo >>testdata/interop/a' >.cache/second; mkdir -p testdata/interop; touch testdata/interop/a",
+			"interop/first interop/second", true},
+		{"the change is undone", "rm .cache/second; : >testdata/interop/a", "interop/second", true},
+	} {
+		out, passed := s.run("mkdir -p .cache; : >.cache/ran; " + run.change + "; .ci/run --long")
+		if passed != run.passes {
+			t.Fatalf("%s: passed is %v, want %v:\n%s", run.name, passed, run.passes, out)
+		}
+		if got, _ := s.run("sort .cache/ran | xargs"); got != run.want {
+			t.Fatalf("%s: ran %q, want %q:\n%s", run.name, got, run.want, out)
+		}
 	}
 }

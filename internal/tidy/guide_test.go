@@ -17,7 +17,7 @@ import (
 var guideBlock = regexp.MustCompile("(?s)(?:`([^`\n]+)`\n)?```(go|proto|)\n(.*?)```")
 
 // TestGuideExample adds the feature and the edge of docs/adding-a-feature.md, as printed, to a copy of the
-// repository and runs the tests that concern them. A new kind recompiles every package, hence the tag: make guide.
+// repository and runs the tests that concern them. A new kind recompiles every package, hence the tag: make suite NAME=guide.
 func TestGuideExample(t *testing.T) {
 	files := guideFiles(t)
 	// Each released format has one cluster version.

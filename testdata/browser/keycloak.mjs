@@ -1,4 +1,4 @@
-// SAML and OpenID Connect against Keycloak, configured as docs/operator/sso.md says. `make keycloak-test`.
+// SAML and OpenID Connect against Keycloak, configured as docs/operator/sso.md says. `make suite NAME=browser ONLY=keycloak`.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";

@@ -1,4 +1,4 @@
-// The count of voice messages, from a subscription at Kamailio's presence server. `make softphone-test`.
+// The count of voice messages, from a subscription at Kamailio's presence server. `make suite NAME=softphone`.
 
 import assert from "node:assert/strict";
 import { execFileSync, spawn } from "node:child_process";

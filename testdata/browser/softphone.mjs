@@ -1,4 +1,4 @@
-// The softphone: Chromium calls baresip through Kamailio, and is called back. `make softphone-test`.
+// The softphone: Chromium calls baresip through Kamailio, and is called back. `make suite NAME=softphone`.
 
 import assert from "node:assert/strict";
 import { mkdtempSync, rmSync } from "node:fs";

@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Foreign clients on a cluster of three, with nodes killed. `make interop`.
+# Foreign clients on a cluster of three, with nodes killed. `make suite NAME=interop`.
 #
-#   testdata/interop/run.sh [run/cluster.json]     PARTS=abc by default, PROFANITY=no leaves the terminal client out, CONFORMANCE=no the rules, TOKENS=no the JavaScript client, ARCHIVE=no the archive, PUBLISH=no what clients publish, FILES=no files, DIRECTORY=no the passwords of a directory, SAMBA=no groups and walls from Samba's Active Directory (needs root), CALLMANAGER=no the people of a call manager, PHONES=no SIP phones, SIP_FEDERATION=no Kamailio and SIPp as federated servers, TURN=no coturn's clients, CALENDAR=no calendars, SMACK=no Smack's own tests, FEDERATION=no other servers, PEERING=no peer clusters, MIGRATION=no imports from ejabberd and Prosody
+#   testdata/interop/run.sh [run/cluster.json]     runs the parts that --list prints, or those that ONLY names
 #
+# SAMBA=no leaves out Samba's Active Directory, which needs root. PARTS selects steps of two_clients.py (default abc).
 # With --install it only installs what the tests need, and with --install-slixmpp only the Python packages.
 # Without a file it brings a cluster of its own up in a scratch folder, and down again.
 # slixmpp goes into a virtual environment under .cache/ that is kept, xmpp.js beside it.
@@ -62,6 +63,63 @@ bring_minio() {
 	fi
 }
 
+status=0
+# py SCRIPT...: runs scripts against the cluster. alone SCRIPT...: runs scripts that start their own.
+py() { for script; do "$VENV/bin/python" "$HERE/$script.py" "$CLUSTER" || status=1; done; }
+alone() { for script; do "$VENV/bin/python" "$HERE/$script.py" || status=1; done; }
+
+part_profanity() { "$HERE/profanity.sh" "$CLUSTER" || status=1; }
+part_conformance() { py conformance; }
+part_javascript() {
+	install_javascript
+	CA=$(PYTHONPATH=$HERE "$VENV/bin/python" -c 'import sys; from cluster import Cluster; print(Cluster(sys.argv[1], sys.argv[2]).ca)' "$CLUSTER" "$ROOT")
+	NODE_EXTRA_CA_CERTS=$CA INTEROP_MODULES=$MODULES node "$HERE/tokens.mjs" "$CLUSTER" || status=1
+	NODE_EXTRA_CA_CERTS=$CA INTEROP_MODULES=$MODULES node --no-warnings "$HERE/web.mjs" "$CLUSTER" || status=1
+}
+part_messages() { py archive rooms publish keeping; }
+part_directory() { py directory colleagues; }
+part_directory-limits() { alone hardened_directory large_directory; }
+part_active-directory() { [ "${SAMBA:-yes}" = no ] || alone active_directory; }
+part_callmanager() { py callmanager company; }
+part_phones() {
+	packages kamailio baresip-core
+	py phones call_control
+}
+part_sip-federation() {
+	packages sip-tester baresip-core kamailio kamailio-tls-modules kamailio-presence-modules
+	py sip_federation
+}
+part_services() {
+	packages coturn prometheus-alertmanager
+	py turn calendar_server policy component alertmanager
+}
+part_smack() { "$HERE/smack/run.sh" "$CLUSTER" || status=1; }
+part_federation() {
+	packages prosody lua-unbound ejabberd
+	alone federation shared_domain
+}
+part_peering() { alone peering; }
+part_migration() {
+	packages prosody lua-unbound ejabberd
+	py migration
+}
+part_files() {
+	packages openssh-server
+	bring_minio
+	py files outside
+}
+part_jabber() { py webservices jabber_tokens; }
+part_failover() {
+	py resume
+	"$VENV/bin/python" "$HERE/two_clients.py" "$CLUSTER" --parts "${PARTS:-abc}" || status=1
+}
+
+ALL=$(sed -n 's/^part_\([a-z-]*\)().*/\1/p' "$0")
+if [ "$CLUSTER" = --list ]; then
+	echo $ALL
+	exit
+fi
+
 command -v python3 >/dev/null || fail "python3 is needed"
 if ! cmp -s "$HERE/requirements.txt" "$VENV/requirements.txt"; then
 	rm -rf "$VENV"
@@ -71,19 +129,21 @@ if ! cmp -s "$HERE/requirements.txt" "$VENV/requirements.txt"; then
 fi
 [ "$CLUSTER" != --install-slixmpp ] || exit 0
 
-if [ "${TOKENS:-yes}" != no ] && ! cmp -s "$HERE/package.json" "$MODULES/installed.json"; then
+install_javascript() {
+	! cmp -s "$HERE/package.json" "$MODULES/installed.json" || return 0
 	command -v npm >/dev/null || fail "Node.js and npm are required; see CONTRIBUTING.md"
 	rm -rf "$MODULES"
 	mkdir -p "$MODULES"
 	cp "$HERE/package.json" "$MODULES/"
 	npm install --prefix "$MODULES" --engine-strict --no-package-lock --no-audit --no-fund --loglevel error || fail "xmpp.js cannot be installed"
 	cp "$HERE/package.json" "$MODULES/installed.json"
-fi
+}
 
 if [ "$CLUSTER" = --install ]; then
 	packages coturn profanity tmux slapd ldap-utils sip-tester baresip-core prosody lua-unbound ejabberd openssh-server kamailio kamailio-tls-modules kamailio-presence-modules
 	packages prometheus-alertmanager
 	[ "${SAMBA:-yes}" = no ] || packages samba-ad-dc samba-ad-provision samba-dsdb-modules samba-vfs-modules ldb-tools
+	install_javascript
 	bring_minio
 	exec "$HERE/smack/run.sh" --install
 fi
@@ -94,82 +154,8 @@ if [ -z "$CLUSTER" ]; then
 fi
 [ -r "$CLUSTER" ] || fail "cannot read $CLUSTER"
 
-status=0
-if [ "${PROFANITY:-yes}" != no ]; then
-	"$HERE/profanity.sh" "$CLUSTER" || status=1
-fi
-if [ "${CONFORMANCE:-yes}" != no ]; then
-	BIN=$BIN "$VENV/bin/python" "$HERE/conformance.py" "$CLUSTER" || status=1
-fi
-if [ "${TOKENS:-yes}" != no ]; then
-	CA=$(PYTHONPATH=$HERE "$VENV/bin/python" -c 'import sys; from cluster import Cluster; print(Cluster(sys.argv[1], sys.argv[2]).ca)' "$CLUSTER" "$ROOT")
-	NODE_EXTRA_CA_CERTS=$CA INTEROP_MODULES=$MODULES node "$HERE/tokens.mjs" "$CLUSTER" || status=1
-	NODE_EXTRA_CA_CERTS=$CA INTEROP_MODULES=$MODULES node --no-warnings "$HERE/web.mjs" "$CLUSTER" || status=1
-fi
-if [ "${ARCHIVE:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/archive.py" "$CLUSTER" || status=1
-fi
-"$VENV/bin/python" "$HERE/rooms.py" "$CLUSTER" || status=1
-if [ "${PUBLISH:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/publish.py" "$CLUSTER" || status=1
-	"$VENV/bin/python" "$HERE/keeping.py" "$CLUSTER" || status=1
-fi
-if [ "${DIRECTORY:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/directory.py" "$CLUSTER" || status=1
-	"$VENV/bin/python" "$HERE/colleagues.py" "$CLUSTER" || status=1
-	"$VENV/bin/python" "$HERE/hardened_directory.py" || status=1
-	"$VENV/bin/python" "$HERE/large_directory.py" || status=1
-fi
-if [ "${SAMBA:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/active_directory.py" || status=1
-fi
-if [ "${CALLMANAGER:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/callmanager.py" "$CLUSTER" || status=1
-	"$VENV/bin/python" "$HERE/company.py" "$CLUSTER" || status=1
-fi
-if [ "${PHONES:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/phones.py" "$CLUSTER" || status=1
-	packages kamailio baresip-core
-	"$VENV/bin/python" "$HERE/call_control.py" "$CLUSTER" || status=1
-fi
-if [ "${SIP_FEDERATION:-yes}" != no ]; then
-	packages sip-tester baresip-core kamailio kamailio-tls-modules kamailio-presence-modules
-	"$VENV/bin/python" "$HERE/sip_federation.py" "$CLUSTER" || status=1
-fi
-if [ "${TURN:-yes}" != no ]; then
-	packages coturn
-	"$VENV/bin/python" "$HERE/turn.py" "$CLUSTER" || status=1
-fi
-if [ "${CALENDAR:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/calendar_server.py" "$CLUSTER" || status=1
-fi
-"$VENV/bin/python" "$HERE/policy.py" "$CLUSTER" || status=1
-"$VENV/bin/python" "$HERE/component.py" "$CLUSTER" || status=1
-packages prometheus-alertmanager
-"$VENV/bin/python" "$HERE/alertmanager.py" "$CLUSTER" || status=1
-if [ "${SMACK:-yes}" != no ]; then
-	"$HERE/smack/run.sh" "$CLUSTER" || status=1
-fi
-if [ "${FEDERATION:-yes}" != no ]; then
-	packages prosody lua-unbound ejabberd
-	"$VENV/bin/python" "$HERE/federation.py" || status=1
-	"$VENV/bin/python" "$HERE/shared_domain.py" || status=1
-fi
-if [ "${PEERING:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/peering.py" || status=1
-fi
-if [ "${MIGRATION:-yes}" != no ]; then
-	packages prosody lua-unbound ejabberd
-	"$VENV/bin/python" "$HERE/migration.py" "$CLUSTER" || status=1
-fi
-if [ "${FILES:-yes}" != no ]; then
-	"$VENV/bin/python" "$HERE/files.py" "$CLUSTER" || status=1
-	packages openssh-server
-	bring_minio
-	"$VENV/bin/python" "$HERE/outside.py" "$CLUSTER" || status=1
-fi
-"$VENV/bin/python" "$HERE/webservices.py" "$CLUSTER" || status=1
-"$VENV/bin/python" "$HERE/jabber_tokens.py" "$CLUSTER" || status=1
-"$VENV/bin/python" "$HERE/resume.py" "$CLUSTER" || status=1
-"$VENV/bin/python" "$HERE/two_clients.py" "$CLUSTER" --parts "${PARTS:-abc}" || status=1
+for name in ${ONLY:-$ALL}; do
+	declare -F "part_$name" >/dev/null || fail "there is no part $name; the parts are:" $ALL
+	"part_$name"
+done
 exit $status

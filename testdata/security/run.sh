@@ -1,8 +1,9 @@
 #!/usr/bin/env bash
-# Tests the security controls against real programs. `make security-test`.
+# Tests the security controls against real programs. `make suite NAME=security`.
 #
 #   testdata/security/run.sh             runs each NAME.test.sh of this folder, also after a failure
 #   ONLY='a b' testdata/security/run.sh  runs only the named tests
+#   testdata/security/run.sh --list      prints their names
 #   testdata/security/run.sh --install   only installs what the tests need
 #
 # A test receives BIN, the folder of the programs, and PORTS, the offset of its ports.
@@ -16,6 +17,10 @@ shopt -s nullglob
 names=${ONLY:-}
 if [ -z "$names" ]; then
 	for file in "$HERE"/*.test.sh; do names+=" $(basename "$file" .test.sh)"; done
+fi
+if [ "${1:-}" = --list ]; then
+	echo "$names"
+	exit
 fi
 
 failed=()

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the smoke test: `make smoke`. With --install, only installs slixmpp and Chromium.
+# Runs the smoke test: `make suite NAME=smoke`. With --install, only installs slixmpp and Chromium.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 

@@ -1,9 +1,15 @@
 #!/usr/bin/env bash
-# Tests the deb package on three systemd-nspawn containers: `make systemd-test`. Needs root.
-# ONLY=new_site or ONLY=service runs one of its two scripts.
+# Tests the deb package on three systemd-nspawn containers: `make suite NAME=systemd`. Needs root.
+# ONLY names some of the scripts that --list prints.
 # With --install, only installs the tools and Debian's root file system (from MIRROR), which is kept in .cache/systemd.
 set -euo pipefail
 cd "$(dirname "$0")/../.."
+
+SCRIPTS='new_site service'
+if [ "${1:-}" = --list ]; then
+	echo "$SCRIPTS"
+	exit
+fi
 
 fail() { echo "FAIL systemd: $*" >&2; exit 1; }
 [ "$(id -u)" = 0 ] || fail "containers need root"
@@ -44,7 +50,7 @@ git ls-files -z --cached --others --exclude-standard | tar -c --null --ignore-fa
 	package new "$(realpath "${BIN:-bin}")" >/dev/null
 
 export PYTHONPATH=testdata/interop PYTHONDONTWRITEBYTECODE=1 BROWSER_MODULES=$PWD/.cache/browser
-for script in ${ONLY:-new_site service}; do
+for script in ${ONLY:-$SCRIPTS}; do
 	if [ "$script" = service ]; then
 		released=$(awk '/^\| [0-9]+ \|/ { commit = $4 } END { print commit }' docs/releases.md)
 		git archive "$released" | package released "$(testdata/release/build.sh "$released")" >/dev/null

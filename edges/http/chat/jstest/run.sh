@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Runs the web chat's unit tests: `make js-test`. The tools are installed in .cache/chat; --install only does that.
+# Runs the web chat's unit tests: `make suite NAME=js`. The tools are installed in .cache/chat; --install only does that.
 # Arguments name single files, such as jstest/timeline.test.mjs.
 set -euo pipefail
 cd "$(dirname "$0")/.."
