@@ -1,6 +1,6 @@
 package log
 
-// The gates of cluster version 10, which is unreleased.
+// The gates of cluster version 10.
 var (
 	TextlessResults = gate(10, "The log stores the code of a refused change instead of its error text.")
 	OneDefault      = gate(10, "On a cluster created before release 1.7, the values that backup.full_days and rooms.create implied become ordinary settings.")

@@ -13,7 +13,7 @@ const (
 	// starts, so only log handlers and readers of stored data meet a lower version.
 	ServingVersion ClusterVersion = 9
 	// NewestVersion is the version of new clusters.
-	NewestVersion ClusterVersion = 10
+	NewestVersion ClusterVersion = 11
 )
 
 // Change describes behavior that differs from a given cluster version on. New entry kinds and new settings are not

@@ -101,6 +101,9 @@ var ninthSettings = strings.Fields(`
 	chat.address chat.email chat.email_rate jabber.cut_and_paste jabber.local_history journal.client_id journal.token_url
 	notify.mail_client_id notify.mail_token_url notify.maintenance_time presence.away_when_lost presence.end_times`)
 
+var tenthSettings = strings.Fields(`
+	audit.security_retention chat.idle_timeout chat.shared_networks cluster.public_name rooms.for_groups search.groups`)
+
 // since returns the lowest cluster version that supports a setting. Names that start with "test." are reserved for
 // tests.
 func since(name string) log.ClusterVersion {
@@ -123,6 +126,8 @@ func since(name string) log.ClusterVersion {
 		return 8
 	case slices.Contains(ninthSettings, name):
 		return 9
+	case slices.Contains(tenthSettings, name):
+		return 10
 	}
-	return 10
+	return 11
 }
