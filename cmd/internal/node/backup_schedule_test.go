@@ -14,10 +14,12 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/feature/operations/backups"
+	backupstate "muster/feature/operations/backups/state"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
+	"muster/internal/storage/backupstore"
 	"muster/router"
 )
 
@@ -93,6 +95,61 @@ func testBackupScheduleMoves(t *testing.T) {
 	first.setBackupPassphrase("it requires a full backup")
 	stored(2)
 	awaitBackupHealth(t, "", all[2:]...)
+}
+
+// TestNextWriterFindsTheStoredBase moves the schedule to a node whose latest round of archiving precedes the first backup.
+func TestNextWriterFindsTheStoredBase(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		folder, all := t.TempDir(), machines(t, 3, newBackups)
+		all[0].must(config.SetEntry("backup.folder", folder, 0))
+		all[0].backingUp.Store(true) // until every node has had its round
+		all[0].scheduleBackups("1h", 0)
+		time.Sleep(10 * time.Second)
+		all[0].backingUp.Store(false)
+		time.Sleep(10 * time.Second)
+
+		all[0].Kill()
+		time.Sleep(20 * time.Second)
+		if files, _ := filepath.Glob(folder + "/*.mbk"); len(files) != 1 {
+			t.Errorf("want one backup: %v", files)
+		}
+	})
+}
+
+// hostFinder is a feature that gets the same host as the backups.
+type hostFinder struct{ host backups.Host }
+
+func (*hostFinder) Name() string { return "host-finder" }
+
+func (f *hostFinder) Setup(reg *router.Registry) error {
+	f.host = router.Part[backups.Host](reg.Env())
+	return nil
+}
+
+// TestSecondRepositoryIDKeepsTheTimeline: a backup becomes a base only if the archiver knows the timeline at that moment.
+func TestSecondRepositoryIDKeepsTheTimeline(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		finder := &hostFinder{}
+		folder, m := t.TempDir(), machines(t, 1, newBackups, func() router.Feature { return finder })[0]
+		m.must(config.SetEntry("backup.folder", folder, 0))
+		m.scheduleBackups("4s", 0)
+		archiver := finder.host.Archiver
+		nodetest.Await(t, "no base backup", func() bool { return archiver().Status().Base.Backup != "" })
+		timeline := archiver().Status().Timeline
+
+		// An unreadable head prolongs the moment in which an archiver that starts afresh knows no timeline.
+		head, id := filepath.Join(folder, timeline.HeadName()), strings.Repeat("0", backupstore.IDSize)
+		idOfAnotherNode := filepath.Join(folder, backupstore.RepositoryDir, "id", id)
+		if err := errors.Join(os.Remove(head), os.Mkdir(head, 0o700), os.WriteFile(idOfAnotherNode, nil, 0o600)); err != nil {
+			t.Fatal(err)
+		}
+		nodetest.Await(t, "the node does not adopt the first ID", func() bool { return backupstate.Attached(m.State(), id) })
+
+		time.Sleep(5 * time.Second)
+		if got := archiver().Status().Timeline; got != timeline {
+			t.Errorf("the archiver's timeline is %q, want %q", got, timeline)
+		}
+	})
 }
 
 func TestScheduledBackupWaitsForAManualOne(t *testing.T) {

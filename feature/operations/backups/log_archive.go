@@ -53,7 +53,7 @@ type logState struct {
 
 	since time.Time // when archiving to the current location began; zero: it is off
 	err   error     // of the latest round
-	stale bool      // this node has changed the store since the round began
+	stale bool      // the store has a new backup since the round began
 
 	repaired     time.Time // when an inspection last saw damage end, which a verification must confirm; zero: it has
 	verifiedBase string    // the latest base backup at this node's last verification
@@ -141,7 +141,10 @@ func (f *Feature) archiveRound(ctx context.Context, takeover time.Duration) erro
 		return err
 	}
 	defer repo.Close()
-	if s := f.logState(); s.repository != "" && s.repository != repo.id {
+
+	// Nodes that created the repository at the same time settle on one of its IDs. Starting afresh for that would leave
+	// a backup that begins meanwhile without a timeline.
+	if s := f.logState(); s.repository != "" && s.repository != repo.id && !slices.Contains(f.storedIDs(), s.repository) {
 		f.switchArchive(s.location)
 	}
 	f.updateLog(func(s *logState) { s.repository = repo.id })
@@ -168,9 +171,8 @@ func (f *Feature) awaitsTimeline() bool {
 }
 
 // baseReason identifies why the timeline needs a full backup out of schedule. It is "" if it needs none.
-func (f *Feature) baseReason() string {
-	a := f.host.Archiver()
-	status, files := a.Status(), f.r.Live().Bool(setFiles)
+func (f *Feature) baseReason(status backupstore.LogStatus) string {
+	a, files := f.host.Archiver(), f.r.Live().Bool(setFiles)
 	passphrase, _ := f.vault.Open(secretName) // write reports the error
 	base, fingerprint := status.Base, a.Fingerprint(passphrase)
 	usable := base.Backup != "" && (base.Files || !files) && base.Passphrase == fingerprint && status.Verification.Damaged[base.Backup].Problem == ""
@@ -180,9 +182,32 @@ func (f *Feature) baseReason() string {
 	return fmt.Sprintln(status.Timeline, status.Head.Start, base.Backup, files, fingerprint)
 }
 
-// baseDue reports whether the timeline needs a full backup that is not among the stored ones yet.
+// baseDue reports whether, as of the latest round, the timeline needs a full backup that is not among the stored ones yet.
 func (f *Feature) baseDue(stored []backupfile.File) bool {
-	reason, s := f.baseReason(), f.logState()
+	reason, s := f.baseReason(f.host.Archiver().Status()), f.logState()
 	return reason != "" && (reason != s.baseReason || time.Since(s.base.Taken) > baseRepeat ||
 		!slices.ContainsFunc(stored, func(b backupfile.File) bool { return b.Name == s.base.Backup }))
+}
+
+// baseArrived reports whether any node has stored a usable base backup since the latest round, and then asks for another round.
+func (f *Feature) baseArrived(ctx context.Context) bool {
+	store, err := f.store()
+	if err != nil {
+		return false // the attempt to write reports it
+	}
+	defer store.Close()
+
+	_, catalog, err := backupstore.Inventory(ctx, store)
+	status := f.host.Archiver().Status()
+	bases := catalog.BasesOf(status.Timeline, status.Head)
+	if err != nil || len(bases) == 0 {
+		return false
+	}
+
+	status.Base = bases[len(bases)-1]
+	if f.baseReason(status) != "" {
+		return false
+	}
+	f.updateLog(func(s *logState) { s.stale = true })
+	return true
 }

@@ -160,7 +160,8 @@ func (f *Feature) stillFailing(ctx context.Context, runs bool) bool {
 	return f.failed != nil
 }
 
-// due reports whether the repository lacks the scheduled backup, or a base for the archived log. maxAge applies to a cached listing.
+// due reports whether the repository lacks the scheduled backup, or a base for the archived log. maxAge applies to a
+// cached listing. With 0, the answer does not rest on the archiver's latest round either.
 func (f *Feature) due(ctx context.Context, now time.Time, maxAge time.Duration) bool {
 	oldest := latest(now, f.r.Live().String(state.Daily)).AddDate(0, 0, 1-int(f.r.Live().Int(state.FullDays)))
 	files, err := f.stored(ctx, maxAge)
@@ -173,8 +174,12 @@ func (f *Feature) due(ctx context.Context, now time.Time, maxAge time.Duration) 
 		return f.host.Archiver().Status().Base.From < oldest.Unix()
 	case f.awaitsRepository(f.r.Node()), f.awaitsTimeline(), f.keepsDamaging(files, now):
 		return false
+	case f.lastScheduled(files, now).Before(oldest):
+		return true
+	case !f.baseDue(files):
+		return false
 	}
-	return f.baseDue(files) || f.lastScheduled(files, now).Before(oldest)
+	return maxAge > 0 || !f.baseArrived(ctx)
 }
 
 // keepsDamaging reports whether the replacements of a damaged backup are damaged too. The next attempt then waits, so

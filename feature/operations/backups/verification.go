@@ -30,7 +30,7 @@ func (f *Feature) verifyDue(status backupstore.LogStatus, ran time.Time) bool {
 	if len(status.Verification.Damaged) > 0 {
 		interval = min(interval, damagedCheck)
 	}
-	if interval == 0 || status.Base.Backup == "" || !f.runsSchedule() || f.baseReason() != "" {
+	if interval == 0 || status.Base.Backup == "" || !f.runsSchedule() || f.baseReason(status) != "" {
 		return false
 	}
 	// A gap may come from deleted segments, which the restorable ranges reflect only after a verification.

@@ -120,7 +120,7 @@ func (f *Feature) storeBackup(ctx context.Context, r backupstore.Record, passphr
 	if err := f.prepare(ctx, repo, r); err != nil {
 		return err
 	}
-	base, reason := passphrase == stored && !stray, f.baseReason()
+	base, reason := passphrase == stored && !stray, f.baseReason(f.host.Archiver().Status())
 	err = f.host.StoreBackup(ctx, repo.Store, r.Backup, passphrase, f.r.Live().Bool(setFiles), base, f.noteProgress)
 	if err != nil {
 		return err

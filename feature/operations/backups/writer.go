@@ -27,13 +27,16 @@ func (f *Feature) runsSchedule() bool {
 		all = append(all, candidate{node: n.ID, up: n.Up, failing: a.Failing, repository: a.Repository, daily: daily})
 	}
 
-	var storedIDs []string
-	if found := f.found.Load(); found != nil {
-		storedIDs = *found
-	}
-
 	self := candidate{node: f.r.Node(), repository: f.attachment(f.r.Node()).Repository, daily: f.r.Live().String(state.Daily)}
-	return isWriter(self, all, storedIDs, f.destination() != "")
+	return isWriter(self, all, f.storedIDs(), f.destination() != "")
+}
+
+// storedIDs returns the repository IDs that this node last saw at its location.
+func (f *Feature) storedIDs() []string {
+	if found := f.found.Load(); found != nil {
+		return *found
+	}
+	return nil
 }
 
 // isWriter reports whether self is the first node of its repository that is up and can open it. A stable choice matters,
