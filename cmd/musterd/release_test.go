@@ -18,9 +18,12 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	files "muster/feature/filetransfer/files/state"
 	bots "muster/feature/identity/bots/state"
+	details "muster/feature/identity/details/state"
+	duties "muster/feature/identity/duties/state"
 	directory "muster/feature/identity/groups/state"
 	phones "muster/feature/identity/phones/state"
 	roles "muster/feature/identity/roles/state"
+	acknowledgements "muster/feature/messaging/acknowledgements/state"
 	membership "muster/feature/messaging/membership/state"
 	messagestate "muster/feature/messaging/message/state"
 	pubsub "muster/feature/messaging/pubsub/state"
@@ -45,13 +48,14 @@ const release = "../../testdata/release"
 // formatChecks has the check of each format's content, starting with format 1.
 var formatChecks = []func(*testing.T, *rig){
 	checkRelease, checkSecondFormat, checkThirdFormat, checkFourthFormat, checkFifthFormat, checkSixthFormat,
-	checkSeventhFormat, checkEighthFormat, checkNinthFormat,
+	checkSeventhFormat, checkEighthFormat, checkNinthFormat, checkTenthFormat,
 }
 
-// The first formats whose folders have an archived log, and the directory of a killed node.
+// The first formats whose folders have an archived log, the directory of a killed node, and a configuration file.
 const (
 	firstArchivingFormat = 6
 	firstKilledFormat    = 7
+	firstExportedFormat  = 9
 )
 
 // eachFormat runs a test with the folder and the check of each format from first on.
@@ -63,8 +67,8 @@ func eachFormat(t *testing.T, first int, test func(t *testing.T, folder string, 
 }
 
 func TestEveryReleaseHasAFormatCheck(t *testing.T) {
-	if len(formatChecks) != int(log.ServingVersion) {
-		t.Errorf("%d formats are checked, but the previous release has format %d", len(formatChecks), log.ServingVersion)
+	if len(formatChecks) != int(log.NewestVersion-1) {
+		t.Errorf("%d formats are checked, but the previous release has format %d", len(formatChecks), log.NewestVersion-1)
 	}
 }
 
@@ -131,10 +135,10 @@ func TestArchivedLogsOfTheReleases(t *testing.T) {
 	}
 }
 
-// TestConfigurationFileOfRelease19 applies a file that names settings as 1.9 stored them, including retired ones.
-func TestConfigurationFileOfRelease19(t *testing.T) {
-	nodetest.Run(t, func(t *testing.T) {
-		file, err := os.ReadFile(filepath.Join(release, "format9", "configuration.yaml"))
+// TestConfigurationFilesOfTheReleases applies files that name settings as the releases stored them, including retired ones.
+func TestConfigurationFilesOfTheReleases(t *testing.T) {
+	eachFormat(t, firstExportedFormat, func(t *testing.T, folder string, _ func(*testing.T, *rig)) {
+		file, err := os.ReadFile(filepath.Join(folder, "configuration.yaml"))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -145,13 +149,17 @@ func TestConfigurationFileOfRelease19(t *testing.T) {
 		r.call(0, http.MethodPost, "/config", request, &configfile.Plan{})
 
 		s := r.nodes[0].State()
-		for name, want := range map[string]string{
+		settings := map[string]string{
 			"ldap.base": "ou=people,dc=example,dc=test", "ldap.kind": "active-directory", "ldap.timeout": "5s",
 			"ldap.servers": "ldaps://127.0.0.1:1", "cucm.user": "muster-axl", "cucm.interval": "2m",
 			"cucm.write_dnd": "true", "presence.away_when_lost": "true", "presence.end_times": "true",
 			"rooms.remote_join": "invited", "rooms.history": "30", "backup.keep": "7", "backup.deduplicate": "true",
 			"archive.max_age": "8760h0m0s", "roster.max_contacts": "500",
-		} {
+		}
+		if filepath.Base(folder) != "format9" {
+			maps.Copy(settings, map[string]string{"search.groups": "@contacts, Legal", "rooms.for_groups": "Legal", "chat.idle_timeout": "15m"})
+		}
+		for name, want := range settings {
 			if _, retired := config.Retired(name); retired {
 				continue
 			}
@@ -419,4 +427,86 @@ func checkNinthFormat(t *testing.T, r *rig) {
 	}
 
 	checkEighthFormat(t, r)
+}
+
+// checkTenthFormat also checks the data of cluster version 10.
+func checkTenthFormat(t *testing.T, r *rig) {
+	t.Helper()
+	s, uma, vera := r.nodes[0].State(), "uma@"+domain, "vera@"+domain
+	if got := details.Get(s, vera); got != (details.Details{Title: "Cardiologist", Department: "Ward 3", Phone: "4711"}) {
+		t.Errorf("vera's details are %+v", got)
+	}
+	for group, want := range map[string]directory.Access{"Ward 3": directory.NamesOnly, "Pharmacy": directory.NoAccess} {
+		id := directory.LocalID(group)
+		followers, access := directory.FollowersOf(s, id), directory.AccessTo(s, id)
+		if !slices.Equal(followers, []string{uma}) || access != want {
+			t.Errorf("%s has the followers %v with the access %v, want uma with %v", group, followers, access, want)
+		}
+	}
+
+	// More than audit.max_notes entries have followed these two.
+	audited := map[string]bool{}
+	audit.ScanBack(s, 0, func(e audit.Event) bool {
+		audited[e.Operation] = true
+		return true
+	})
+	if security, routine := audited["duty.create"], audited["announcement.send"]; !security || routine {
+		t.Errorf("the audit log has the old security entry: %v, and the old routine entry: %v", security, routine)
+	}
+
+	checkDuties(t, r)
+	checkAcknowledgements(t, r)
+	checkNinthFormat(t, r)
+}
+
+// checkDuties checks the duty that will holds. Of its two answered conversations, xena's is closed.
+func checkDuties(t *testing.T, r *rig) {
+	t.Helper()
+	s := r.nodes[0].State()
+	all := duties.All(s)
+	if len(all) != 1 || all[0].JID.Local != "desk" || all[0].Group != directory.LocalID("Ward 3") {
+		t.Fatalf("the duties are %+v", all)
+	}
+	if holders := all[0].Holders(s); len(holders) != 1 || holders[0].JID.Local != "will" {
+		t.Errorf("the duty's holders are %+v", holders)
+	}
+
+	for asker, open := range map[string]bool{"uma": true, "xena": false} {
+		account, _ := user.Get(s, asker+"@"+domain)
+		room := jid.JID{Local: all[0].RoomName(s, account.ID()), Domain: "conference." + domain}
+		if got := rooms.IsOpen(s, room); got != open {
+			t.Errorf("the conversation of %s is open: %v, want %v", asker, got, open)
+		}
+
+		page, err := messagestate.Read(r.nodes[0].MessageState(), messagestate.Query{Owner: room.String(), Max: 100})
+		for _, body := range []string{"question of " + asker, "answer to " + asker} {
+			if !slices.ContainsFunc(page.Messages, func(m messagestate.Message) bool { return bytes.Contains(m.XML, []byte(body)) }) {
+				t.Errorf("the conversation of %s lacks %q: %v", asker, body, err)
+			}
+		}
+	}
+}
+
+// checkAcknowledgements checks the request of uma's corrected announcement, which only vera has acknowledged.
+func checkAcknowledgements(t *testing.T, r *rig) {
+	t.Helper()
+	s, news := r.nodes[0].MessageState(), jid.MustParse("news@conference."+domain)
+	if room, _ := rooms.Get(r.nodes[0].State(), news); !room.Config.Announcements {
+		t.Errorf("the room for announcements is %+v", room)
+	}
+
+	readers := map[string]bool{}
+	acknowledgements.Each(s, news.String(), func(q acknowledgements.Request) {
+		if q.Closed {
+			return
+		}
+		acknowledgements.EachReader(s, q.ID, "", func(reader acknowledgements.Reader) bool {
+			readers[reader.JID] = !reader.Acknowledged.IsZero()
+			return true
+		})
+	})
+	want := map[string]bool{"admin@" + domain: false, "vera@" + domain: true, "will@" + domain: false}
+	if !maps.Equal(readers, want) {
+		t.Errorf("the acknowledgements are %v, want %v", readers, want)
+	}
 }

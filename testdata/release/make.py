@@ -3,7 +3,7 @@
 Needs Python's standard library and openssl. A node of its own on 127.0.0.1 gets four users with contacts, messages that
 were read and messages that wait, and what else that release can keep: rooms, published items, files, roles.
 README.md lists the resulting files. Those that FOLDER already has are kept."""
-import base64, json, os, shutil, signal, socket, ssl, subprocess, sys, tarfile, tempfile, time, urllib.request
+import base64, hashlib, json, os, shutil, signal, socket, ssl, subprocess, sys, tarfile, tempfile, time, urllib.request
 import xml.etree.ElementTree as ET
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
@@ -57,6 +57,21 @@ class Client:
                 if kind == 'end' and self.depth == 1 and e.tag.endswith('}' + wanted):
                     return e
             self.parser.feed(self.sock.recv(65536))
+
+    def set(self, payload: str, to: str = '') -> ET.Element:
+        """Sends an IQ of type set and returns its result."""
+        reply = self.ask(f"<iq type='set' id='s'{to and f' to={to!r}'}>{payload}</iq>", 'iq')
+        while reply.get('id') != 's':
+            reply = self.ask('', 'iq')
+        if reply.get('type') != 'result':
+            raise RuntimeError(ET.tostring(reply).decode())
+        return reply
+
+    def receive(self, child: str) -> ET.Element:
+        """Returns that child of the next message that has one."""
+        while (found := self.ask('', 'message').find(child)) is None:
+            pass
+        return found
 
     def upload(self, name: str, content: bytes) -> str:
         """Uploads a file and returns its download URL."""
@@ -317,6 +332,100 @@ def fill_ninth(port: int, muster: Callable[..., str]) -> None:
         otto.leave()
 
 
+def fill_tenth(port: int, https_port: int, muster: Callable[..., str]) -> None:
+    """Adds the data of cluster version 10."""
+    muster('settings', 'set', 'compliance.enabled', 'true')  # an acknowledgement is then committed with its record
+    for user in 'uma', 'vera', 'will', 'xena':
+        muster('user', 'create', user, '--stdin', stdin=f'pw-{user}\n')
+    muster('user', 'details', 'vera', '--title', 'Cardiologist', '--department', 'Ward 3', '--phone', '4711')
+    muster('usergroup', 'create', 'Ward 3', 'vera', 'will')
+    muster('settings', 'set', 'rooms.for_groups', 'Ward *')
+    wait_for(lambda: 'Ward 3' in muster('room', 'list', '--json'))
+
+    follow_groups(port, muster)
+    acknowledge(port, muster)
+    ask_duty(port, muster)
+    overflow_audit_log(https_port, muster)
+
+
+def follow_groups(port: int, muster: Callable[..., str]) -> None:
+    """uma follows two groups, of which one is then hidden. xena follows one, and stops."""
+    def request(action: str, group: str) -> str:
+        group_id = json.loads(muster('usergroup', 'show', group, '--json'))['id']
+        public_id = base64.urlsafe_b64encode(hashlib.sha256(group_id.encode()).digest()[:12]).decode()
+        return f"<{action} xmlns='urn:muster:groups:0' id='{public_id}'/>"
+
+    muster('usergroup', 'create', 'Pharmacy', 'xena')
+    muster('settings', 'set', 'search.groups', 'Ward *, Pharmacy')
+    uma, xena = Client(port, 'uma'), Client(port, 'xena')
+    uma.set(request('follow', 'Ward 3'))
+    uma.set(request('follow', 'Pharmacy'))
+    xena.set(request('follow', 'Ward 3'))
+    xena.set(request('unfollow', 'Ward 3'))
+    uma.leave()
+    xena.leave()
+
+    muster('settings', 'set', 'search.groups', 'Ward *')
+    wait_for(lambda: 'xena' not in muster('roster', 'list', 'uma', '--json'))
+
+
+def acknowledge(port: int, muster: Callable[..., str]) -> None:
+    """uma posts in a room for announcements, and corrects the post. vera acknowledges both, and will neither."""
+    room, space = 'news@conference.example.test', "xmlns='urn:muster:acknowledge:0'"
+    muster('room', 'create', room, '--owner', 'admin', '--announcements', 'true', '--members-only', 'true')
+    muster('room', 'add-group', room, 'Ward 3')
+    muster('room', 'add-poster', room, 'uma')
+
+    uma, vera = Client(port, 'uma'), Client(port, 'vera')
+    uma.ask(f"<presence to='{room}/Uma'><x xmlns='http://jabber.org/protocol/muc'/></presence>", 'message')
+    for name, content in {'rule': '<body>Wash your hand</body>',
+                          'correction': "<body>Wash your hands</body><replace xmlns='urn:xmpp:message-correct:0' id='rule'/>"}.items():
+        uma.sock.sendall(f"<message type='groupchat' to='{room}' id='{name}'>{content}<request {space}/></message>".encode())
+        request_id = uma.receive('{urn:muster:acknowledge:0}request').get('id')
+        vera.set(f"<acknowledge {space} room='{room}' id='{request_id}'/>")
+    uma.leave()
+    vera.leave()
+
+
+def ask_duty(port: int, muster: Callable[..., str]) -> None:
+    """vera answers uma and xena, closes xena's conversation, and hands the duty over to will. Another duty is deleted."""
+    for duty in 'desk', 'retired':
+        muster('duty', 'create', duty + '@example.test', '--name', duty.title(), '--group', 'Ward 3')
+    muster('duty', 'delete', 'retired@example.test', '--yes')
+    muster('duty', 'take', 'desk@example.test', 'vera')
+
+    vera = Client(port, 'vera')
+    for name in 'uma', 'xena':
+        asker = Client(port, name)
+        asker.send(f"<message type='chat' to='desk@example.test' id='question'><body>question of {name}</body></message>")
+        duties = asker.ask("<iq type='get' id='d' to='example.test'><duties xmlns='urn:muster:duty:0'/></iq>", 'iq')
+        room = duties.find('.//{*}duty').get('room')
+        asker.leave()
+
+        vera.sock.sendall(f"<presence to='{room}/Vera'><x xmlns='http://jabber.org/protocol/muc'/></presence>".encode())
+        vera.receive('{jabber:client}subject')
+        vera.send(f"<message type='groupchat' to='{room}' id='answer'><body>answer to {name}</body></message>")
+
+    command = "xmlns='http://jabber.org/protocol/commands' node='urn:muster:operations#duty.own-done'"
+    session = vera.set(f"<command {command} action='execute'/>", 'example.test').find('{*}command').get('sessionid')
+    form = f"<x xmlns='jabber:x:data' type='submit'><field var='room'><value>{room}</value></field></x>"
+    vera.set(f"<command {command} action='complete' sessionid='{session}'>{form}</command>", 'example.test')
+    vera.leave()
+    muster('duty', 'hand-over', 'desk@example.test', 'vera', 'will')
+
+
+def overflow_audit_log(https_port: int, muster: Callable[..., str]) -> None:
+    """Writes more routine entries than audit.max_notes covers. Of the earlier entries, only those for security stay."""
+    token = json.loads(muster('token', 'create', 'lines', '--role', 'administrator', '--json'))['token']
+    headers = {'Authorization': 'Bearer ' + token, 'Content-Type': 'application/json'}
+    muster('settings', 'set', 'audit.max_notes', '1000')
+    for i in range(1000):
+        body = json.dumps({'user': 'will@example.test', 'number': str(5000 + i)}).encode()
+        request = urllib.request.Request(f'https://127.0.0.1:{https_port}/api/operations/phone.line', body, headers)
+        urllib.request.urlopen(request, context=unverified_tls()).close()
+    muster('settings', 'reset', 'audit.max_notes')
+
+
 def churn(port: int, muster: Callable[..., str]) -> None:
     """Changes and deletes data, and provokes refusals, so that the logs pass through more of the handlers."""
     def attempt(*args: str, stdin: str = '') -> None:
@@ -393,6 +502,8 @@ def fill_all(ports: dict[str, int], muster: Callable[..., str]) -> None:
         fill_eighth(port, ports['https'], muster)
     if 'chat.email_rate' in settings:
         fill_ninth(port, muster)
+    if 'search.groups' in settings:
+        fill_tenth(port, ports['https'], muster)
 
 
 def start_archiving(muster: Callable[..., str]) -> None:
@@ -465,12 +576,16 @@ def export_configuration() -> None:
         muster('role', 'set', 'alice@example.test', 'help-desk')
         muster('usergroup', 'add', 'Legal', 'bob@example.test')
         muster('usergroup', 'set', 'Legal', '--role', 'auditor')
+
+        known = {setting['name'] for setting in json.loads(muster('settings', 'list', '--json'))}
         for name, value in {
                 'ldap.base': 'ou=people,dc=example,dc=test', 'ldap.kind': 'active-directory', 'ldap.timeout': '5s',
                 'ldap.servers': 'ldaps://127.0.0.1:1', 'cucm.user': 'muster-axl', 'cucm.interval': '2m', 'cucm.write_dnd': 'true',
                 'presence.away_when_lost': 'true', 'presence.end_times': 'true', 'rooms.remote_join': 'invited', 'rooms.history': '30',
-                'backup.keep': '7', 'backup.deduplicate': 'true', 'archive.max_age': '8760h', 'roster.max_contacts': '500'}.items():
-            muster('settings', 'set', name, value)
+                'backup.keep': '7', 'backup.deduplicate': 'true', 'archive.max_age': '8760h', 'roster.max_contacts': '500',
+                'search.groups': '@contacts, Legal', 'rooms.for_groups': 'Legal', 'chat.idle_timeout': '15m'}.items():
+            if name in known:
+                muster('settings', 'set', name, value)
         with open('stored/configuration.yaml', 'w') as f:
             f.write(muster('config', 'export'))
 

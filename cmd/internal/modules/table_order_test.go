@@ -11,7 +11,7 @@ import (
 	"muster/log"
 )
 
-// releasedTables are those that the releases compare, in their order, by cluster version: of 1d35194, 8735d55, ab8aab2, 15eb907, 4993b9c, d9ce7422, 1b6125fc, 91f552d1 and 70bc8186.
+// releasedTables are those that the releases compare, in their order, by the cluster version of each release in docs/releases.md.
 var releasedTables = map[log.Name]map[log.ClusterVersion]string{
 	log.Control: {
 		1: `
@@ -156,6 +156,32 @@ var releasedTables = map[log.Name]map[log.ClusterVersion]string{
 			move.acquisitions sipfederation.dialogs sipfederation.arrivals callcontrol.forwarding callcontrol.dnd bots.accounts bots.credentials bots.jids
 			backups.attachments backups.progress announcements.items announcements.received announcements.counters membership.records membership.users
 			idempotency idempotency-order`,
+		10: `
+			cluster.info cluster.nodes cluster.tokens cluster.groups cluster.assignments cluster.counts cluster.holders cluster.secrets cluster.stopped
+			cluster.overrides cluster.history cluster.former-nodes config.domains config.settings config.history config.origin user.users user.counts
+			user.tombstones user.closing user.remote user.renames user.moves user.departed user.rename-cursors user.shelved user.former user.handovers
+			user.arriving user.releases user.federated-contacts user.names user.names-in-messages user.deleted user.kept user.duty-jids
+			integrations.suspensions roster.items roster.rosters roster.removed roster.approvals roster.mentions roster.holders roster.shelved
+			roster.shelved-contacts roster.outbox transfer.imported transfer.vacated blocking.lists blocking.counts blocking.mentions blocking.privacy
+			blocking.privacy-mentions blocking.walls blocking.wall-groups blocking.wall-members blocking.peer-walls blocking.peer-wall-members
+			private.elements private.counts vcard.cards token.clients token.users archive.prefs archive.mentions archive.reused-jids archive.occupant-seeds
+			audit.notes audit.count audit.refusals audit.queue audit.queue-status audit.batches audit.running audit.ended audit.retained rooms.rooms
+			rooms.affiliations rooms.users rooms.nicks rooms.counts rooms.mentions rooms.groups rooms.group-rooms rooms.group-chats rooms.group-chats-by-user
+			rooms.inviters rooms.inviters-by-user rooms.duty-conversations pubsub.nodes pubsub.items pubsub.order pubsub.retracted pubsub.people
+			pubsub.guests pubsub.accounts roles.roles roles.derived roles.ended roles.tokens roles.totp push.services reports.reports reports.kept
+			reports.contents reports.mentions sync.people sync.about sync.lines sync.reach sync.managers sync.config sync.profiles sync.dnd groups.groups
+			groups.members groups.memberships groups.sources directory.groups directory.people directory.head groups.former groups.followed groups.followers
+			groups.follow-links files.files files.owned files.usages files.trail notify.open notify.events notify.cursors phones.lines phones.owners
+			pubsub.contributed pubsub.leases pubsub.served pubsub.owners pubsub.created pubsub.quotas calendar.people restore.info restore.deferred
+			sso.config sso.sessions sso.subjects sso.replays sso.expiries sso.cutoffs sso.bindings jabber.profiles jabber.assignments jabber.contacts
+			jabber.logouts jabber.user-config pws.applications pws.sessions pws.endpoints pws.subscriptions compliance.holds compliance.rules
+			compliance.members compliance.renames compliance.exports compliance.gaps compliance.limits compliance.released compliance.facts
+			compliance.group-holds peering.peers peering.local peering.invitations peering.users peering.names peering.buckets peering.duplicates
+			peering.counts peering.unconfirmed peering.removed peering.own-identities peering.identities peering.identity-buckets peering.grantees
+			scheme.progress scheme.planned scheme.skipped scheme.user-ids move.active move.finished move.rosters move.renames move.successors move.releases
+			move.acquisitions sipfederation.dialogs sipfederation.arrivals callcontrol.forwarding callcontrol.dnd bots.accounts bots.credentials bots.jids
+			backups.attachments backups.progress announcements.items announcements.received announcements.counters membership.records membership.users
+			details.details duties.duties duties.ids idempotency idempotency-order`,
 	},
 	log.Message: {
 		1: `
@@ -194,6 +220,12 @@ var releasedTables = map[log.Name]map[log.ClusterVersion]string{
 			message.ended message.refusals message.inboxes message.renames message.boundary message.edits message.ended-holds message.fences
 			message.transfers message.keys message.key-order message.forgotten message.transfers-to message.past message.past-with message.past-ids
 			message.past-times compliance.records compliance.index compliance.once compliance.cursor idempotency idempotency-order`,
+		10: `
+			acknowledgements.requests acknowledgements.readers acknowledgements.counts calls.calls calls.by-user calls.ended message.messages
+			message.archives message.with message.origins message.inputs message.sessions message.ended message.refusals message.inboxes message.renames
+			message.boundary message.edits message.ended-holds message.fences message.transfers message.keys message.key-order message.forgotten
+			message.transfers-to message.past message.past-with message.past-ids message.past-times message.imports compliance.records compliance.index
+			compliance.once compliance.cursor compliance.adoptions idempotency idempotency-order`,
 	},
 }
 
