@@ -136,6 +136,9 @@ upload() {
 		curl -X PUT -H Content-Type: -d "$3" "$(grep -oP "put url=.\K[^'\"]+" <<<"$slot" | sed 's/&amp;/\&/g')"
 }
 
+# stored KIND...: waits until the repository has a backup of each kind, and none is being written.
+stored() { await "muster backup list --json | jq -e '.backups | all(.partial | not) and (\$ARGS.positional - map(.kind) == [])' --args $*"; }
+
 # postgres: starts PostgreSQL with a certificate for the manual's host names.
 postgres() {
 	"$REPOSITORY/testdata/postgres.sh" pg 5432 >../postgres.log 2>&1 &

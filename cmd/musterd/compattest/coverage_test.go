@@ -13,7 +13,7 @@ var (
 	continuation = regexp.MustCompile(`\\\n\s*`)
 	blockExample = regexp.MustCompile(`(?m)^ *(?:\$ )?((?:\w[^|\n]* \| |xargs .*|bin/)?(?:muster|curl|SELECT) .*)$`)
 	codeSpan     = regexp.MustCompile("`((?:muster |curl |SELECT |(?:GET|POST|PUT|PATCH|DELETE) /|/health/|/api/\\w)[^`\n]*)`")
-	remarks      = regexp.MustCompile(` +# .*| \[[^]]*\]`) // comments and optional arguments
+	remarks      = regexp.MustCompile(` +# .*| \[[^]"]*\]`) // comments and optional arguments
 	placeholders = regexp.MustCompile(`\b[A-Z][A-Z-]+\b…?|…|\\\{user\\\}`)
 )
 
@@ -21,11 +21,13 @@ var (
 var localized = strings.NewReplacer(
 	"192.0.2.", "127.0.2.", "10.2.0.", "127.2.0.", "10.0.0.11,2001:db8::11", "127.0.0.11,::1",
 	"ldap1.example.com", "127.0.0.1", "ldap2.example.com", "localhost",
+	"ldaps://dc1.example.com,ldaps://dc2.example.com --bind-dn muster@corp.example.com", "ldap://127.0.0.1,ldap://localhost --bind-dn DN",
 	"/etc/muster/musterd.yaml", "FILE", "bin/muster --data run/node1/data peer", "muster peer", "bin/muster", "muster",
 	" /backup", " backup", " /mnt/", " $HOME/", " /media/", " $HOME/media/", "/srv/", "$HOME/srv/",
 	"run2/node1", "run/node3", "example.test", "example.com", "--node im1", "--node node1", "apac", "amer", "reader@", "muster@",
 	"warn --node node2", "warn --node node1",
 	"--lost node1,", "--lost ", "ssh-ed25519 AAAA...", "KEY", "ssh-ed25519 AAAA…", "KEY", "settings-20270104-091500", "ID",
+	"2027-01-18T18:00:00+01:00", "TIME",
 	"2027-01-18", "DATE", "2026-03-01", "DATE", "2026-03-02", "DATE", "2026-03-31", "DATE", "2027-03-05T14:29:59", "TIME",
 )
 

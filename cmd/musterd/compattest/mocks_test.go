@@ -66,8 +66,11 @@ func startMocks(t *testing.T, dir string) {
 	})
 	web.Handle("localhost/xmpp/{user}", &xmppClients{config: secure, streams: map[string]*stream{}})
 	web.HandleFunc("localhost/component", connectComponent)
-	web.HandleFunc("localhost/ldap", func(w http.ResponseWriter, _ *http.Request) {
+	web.HandleFunc("localhost/ldap", func(w http.ResponseWriter, r *http.Request) {
 		d := slapd.Directory{Suffix: "dc=example,dc=com", Teams: map[string][]string{"team-sales": {"alice", "bob"}, "Traders": {"bob"}}}
+		if group := r.FormValue("group"); group != "" {
+			d.Teams[group] = []string{"alice", "user00001"}
+		}
 		for _, id := range []string{"alice", "bob", "user00001"} {
 			d.People = append(d.People, slapd.Person{UserID: id, Name: id, Last: id, Mail: id + "@example.com", Department: "Sales", Phone: "8001"})
 		}
