@@ -9,7 +9,7 @@ import (
 // TestNewPasswordsPassThePolicy: only auth hashes new passwords, apart from tools that create their own clusters.
 func TestNewPasswordsPassThePolicy(t *testing.T) {
 	for _, f := range load(t).Files {
-		if f.Test || within(f.Dir, []string{"auth", "cmd/internal/demo", "cmd/musterbench"}) {
+		if f.Test || within(f.Dir, []string{"auth", "cmd/internal/localcluster"}) {
 			continue
 		}
 		for n := range ast.Preorder(f.AST) {

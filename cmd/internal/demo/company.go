@@ -25,8 +25,7 @@ const (
 
 // openCompany finishes the setup if necessary, and returns when the colleagues are online. They work until ctx ends.
 func (r *Runner) openCompany(ctx context.Context, busy *sync.WaitGroup) error {
-	c := *r.cluster
-	c.Nodes = slices.Clone(c.Nodes) // the runner updates the process IDs in its own
+	c := r.cluster
 	since := time.Now().Truncate(time.Second)
 
 	if err := c.receiveAlarms(ctx, busy); err != nil {
@@ -50,9 +49,9 @@ func (r *Runner) openCompany(ctx context.Context, busy *sync.WaitGroup) error {
 // with an alarm, for the first minute of the next run. A manual failover is left alone.
 func (c *Cluster) fallBack(ctx context.Context) error {
 	first := c.Nodes[0]
-	return first.await(ctx, readyTime, nil, "does not report the fallback", func(ctx context.Context) bool {
+	return first.Await(ctx, readyTime, "does not report the fallback", func(ctx context.Context) bool {
 		var ha adminapi.HA
-		if first.client().Call(ctx, http.MethodGet, "/ha", nil, &ha) != nil {
+		if first.Admin.Call(ctx, http.MethodGet, "/ha", nil, &ha) != nil {
 			return false
 		}
 
@@ -60,7 +59,7 @@ func (c *Cluster) fallBack(ctx context.Context) error {
 		for _, n := range ha.Nodes {
 			settled = settled && slices.Contains([]monitor.HAState{monitor.HANormal, monitor.HABackupMode, monitor.HAIdle}, n.State)
 			if n.State == monitor.HAFailedOver {
-				_ = first.client().Call(ctx, http.MethodPost, "/ha/"+n.Node+"/fallback", nil, nil) // the next look shows the outcome
+				_ = first.Admin.Call(ctx, http.MethodPost, "/ha/"+n.Node+"/fallback", nil, nil) // the next look shows the outcome
 			}
 		}
 		return settled
@@ -86,7 +85,7 @@ func (r *Runner) setUp(ctx context.Context) error {
 	} {
 		if err := retry(ctx, step.run); err != nil {
 			text := fmt.Sprintf("cannot %s: %v; start the demo again to continue, or with --clean for a new cluster", step.what, err)
-			return &fault.Error{Code: fault.Timeout, Op: "demo.setup", Subject: c.dir, Text: text, Err: err}
+			return &fault.Error{Code: fault.Timeout, Op: "demo.setup", Subject: c.Dir, Text: text, Err: err}
 		}
 	}
 
@@ -105,23 +104,8 @@ func retry(ctx context.Context, step func(context.Context) error) error {
 	}
 }
 
-// operate runs an operation of the REST API on a node.
-func (n Node) operate(ctx context.Context, name string, in, out any) error {
-	return n.client().Call(ctx, http.MethodPost, "/operations/"+name, in, out)
-}
-
 func (c *Cluster) createRosters(ctx context.Context) error {
-	var got []adminapi.Outcome
-	if err := c.Nodes[0].client().Call(ctx, http.MethodPost, "/contacts", pairs(c.Domain), &got); err != nil {
-		return err
-	}
-
-	for _, o := range got {
-		if o.Code != "" && o.Code != fault.Conflict.String() {
-			return fault.New(fault.Internal, "demo.contacts", o.Subject, o.Subject+": "+o.Text)
-		}
-	}
-	return nil
+	return c.Nodes[0].AddContacts(ctx, pairs(c.Domain))
 }
 
 // createRooms also adds the members. They get bookmarks, so the visitor's client joins her rooms.
@@ -132,7 +116,7 @@ func (c *Cluster) createRooms(ctx context.Context) error {
 		if r.local == newsRoom {
 			create.Announcements = operation.On
 		}
-		if err := c.Nodes[0].operate(ctx, "room.create", create, nil); err != nil && !fault.Is(err, fault.Conflict) {
+		if err := c.Nodes[0].Admin.Operate(ctx, "room.create", create, nil); err != nil && !fault.Is(err, fault.Conflict) {
 			return err
 		}
 
@@ -141,7 +125,7 @@ func (c *Cluster) createRooms(ctx context.Context) error {
 				continue
 			}
 			member := roomsapi.RoomAffiliation{Room: create.Room, JID: p.jid(c.Domain), Affiliation: "member"}
-			if err := c.Nodes[0].operate(ctx, "room.affiliation", member, nil); err != nil {
+			if err := c.Nodes[0].Admin.Operate(ctx, "room.affiliation", member, nil); err != nil {
 				return err
 			}
 		}
@@ -158,7 +142,7 @@ func (c *Cluster) reportEngagements(ctx context.Context) {
 				continue
 			}
 			report := endpoints.Said{User: p.jid(c.Domain), Endpoint: "demo", State: p.engaged}
-			if c.Nodes[node%len(c.Nodes)].operate(ctx, "endpoint.set", report, nil) != nil {
+			if c.Nodes[node%len(c.Nodes)].Admin.Operate(ctx, "endpoint.set", report, nil) != nil {
 				wait = retryTime
 			}
 		}

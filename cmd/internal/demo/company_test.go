@@ -40,7 +40,7 @@ func TestCompany(t *testing.T) {
 	for local, state := range map[string]string{"olga": inMeeting, "carol": onPhone} {
 		eventually(t, "the presence of "+local, func(ctx context.Context) error {
 			var got json.RawMessage
-			err := c.Nodes[0].operate(ctx, "presence.list", map[string][]string{"users": {local + "@demo.test"}}, &got)
+			err := c.Nodes[0].Admin.Operate(ctx, "presence.list", map[string][]string{"users": {local + "@demo.test"}}, &got)
 			if err == nil && !strings.Contains(string(got), state) {
 				err = fmt.Errorf("it is %s", got)
 			}
@@ -49,7 +49,7 @@ func TestCompany(t *testing.T) {
 	}
 
 	var account adminapi.User
-	if err := c.Nodes[0].client().Call(t.Context(), http.MethodGet, "/users/alice@demo.test", nil, &account); err != nil {
+	if err := c.Nodes[0].Admin.Call(t.Context(), http.MethodGet, "/users/alice@demo.test", nil, &account); err != nil {
 		t.Fatal(err)
 	}
 	if len(account.Sessions) > 0 || len(account.Access.Logins) > 0 {
@@ -257,7 +257,7 @@ func (v visit) checkInvitation() {
 	jid, _, _ := v.address("launch")
 	v.do("an invitation", func(ctx context.Context, s *session) error {
 		create := roomsapi.RoomNew{Room: jid, Owner: s.user}
-		if err := v.c.Nodes[0].operate(ctx, "room.create", create, nil); err != nil && !fault.Is(err, fault.Conflict) {
+		if err := v.c.Nodes[0].Admin.Operate(ctx, "room.create", create, nil); err != nil && !fault.Is(err, fault.Conflict) {
 			return err
 		}
 

@@ -1,8 +1,9 @@
 package demo
 
-import "strings"
-
-import "regexp"
+import (
+	"regexp"
+	"strings"
+)
 
 // decision is a question of the history that the visitor can answer, and later answer differently.
 type decision struct {
@@ -27,12 +28,8 @@ var (
 
 // statement is anyOf for words that no question mark follows. It also matches the symbols.
 func statement(alternatives string, symbols ...string) *regexp.Regexp {
-	var pattern strings.Builder
-	pattern.WriteString(`(?i)\b(` + alternatives + `)\b[^?]*$`)
-	for _, symbol := range symbols {
-		pattern.WriteString("|" + symbol)
-	}
-	return regexp.MustCompile(pattern.String())
+	patterns := append([]string{`(?i)\b(` + alternatives + `)\b[^?]*$`}, symbols...)
+	return regexp.MustCompile(strings.Join(patterns, "|"))
 }
 
 var decisions = []decision{

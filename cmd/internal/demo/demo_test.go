@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/localcluster"
 	"muster/cmd/internal/modules"
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/nodetest"
@@ -149,7 +150,7 @@ func TestRunKillRestartClean(t *testing.T) {
 		t.Errorf("cleaning below running nodes gives %v", err)
 	}
 	second := &Runner{Plan: p, Binary: os.Args[0], Out: io.Discard}
-	if err := second.Run(t.Context()); !fault.Is(err, fault.Conflict) || !c.Nodes[0].running() || !c.Nodes[1].running() {
+	if err := second.Run(t.Context()); !fault.Is(err, fault.Conflict) || !listens(c.Nodes[0]) || !listens(c.Nodes[1]) {
 		t.Fatalf("a second run must leave the cluster alone, and gives %v", err)
 	}
 
@@ -174,7 +175,7 @@ func TestRunKillRestartClean(t *testing.T) {
 		t.Fatalf("the end: %v\n%s", err, out)
 	}
 	c2, err := Load(p.Dir)
-	if err != nil || c2.Nodes[1].PID == c.Nodes[1].PID || alive(c2.Nodes[0].PID) || alive(c2.Nodes[1].PID) {
+	if err != nil || c2.Nodes[1].PID == c.Nodes[1].PID || localcluster.Alive(c2.Nodes[0].PID) || localcluster.Alive(c2.Nodes[1].PID) {
 		t.Errorf("after the end: %v, %+v", err, c2)
 	}
 
@@ -187,7 +188,7 @@ func TestRunKillRestartClean(t *testing.T) {
 	if err := end(); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("with a port that is taken: %v", err)
 	}
-	if c2, err = Load(p.Dir); err != nil || c2.Nodes[0].running() {
+	if c2, err = Load(p.Dir); err != nil || listens(c2.Nodes[0]) {
 		t.Errorf("the other node goes on: %v", err)
 	}
 	taken.Close()
@@ -218,7 +219,7 @@ func checkDescription(t *testing.T, p Plan, c *Cluster) {
 	if pem, err := os.ReadFile(c.CA); err != nil || !bytes.Contains(pem, []byte("BEGIN CERTIFICATE")) {
 		t.Errorf("the authority's file: %v", err)
 	}
-	if info, err := os.Stat(file(p.Dir)); err != nil || info.Mode().Perm() != 0o600 {
+	if info, err := os.Stat(localcluster.File(p.Dir)); err != nil || info.Mode().Perm() != 0o600 {
 		t.Errorf("the description's mode: %v, %v", info.Mode(), err)
 	}
 	for _, name := range []string{pidFile(p.Dir, 0), c.alarmLog()} {
@@ -227,7 +228,7 @@ func checkDescription(t *testing.T, p Plan, c *Cluster) {
 		}
 	}
 	for i, n := range c.Nodes {
-		if n.ID != uint32(i+1) || !alive(n.PID) || !n.running() {
+		if n.ID != uint32(i+1) || !localcluster.Alive(n.PID) || !listens(n) {
 			t.Errorf("node %d: %+v", i+1, n)
 		}
 		for _, address := range []string{n.Addresses.Client, n.Addresses.ClientTLS, n.Addresses.HTTPS, n.Addresses.Cluster} {
@@ -240,7 +241,7 @@ func checkDescription(t *testing.T, p Plan, c *Cluster) {
 		}
 	}
 	var admin adminapi.User
-	if err := c.Nodes[1].client().Call(t.Context(), http.MethodGet, "/users/"+c.Admin.JID, nil, &admin); err != nil || !admin.Admin {
+	if err := c.Nodes[1].Admin.Call(t.Context(), http.MethodGet, "/users/"+c.Admin.JID, nil, &admin); err != nil || !admin.Admin {
 		t.Errorf("the administrator: %v, %+v", err, admin)
 	}
 }
@@ -288,8 +289,7 @@ func TestLayWritesGoodBootstrapFiles(t *testing.T) {
 // TestEdgesOfADemo: every edge listens, and cluster.json says where.
 func TestEdgesOfADemo(t *testing.T) {
 	trial := edges.Edge{Name: "trial", Listeners: []edges.Listener{{Key: "listen", Name: "trial", Demo: 7999}, {Key: "tls_listen", Name: "trial-tls", Default: ":8000"}}}
-	n := Node{Addresses: Addresses{Client: "127.0.0.1:5222"}}
-	sections := n.layEdges([]edges.Edge{trial}, func(base int) string { return fmt.Sprint("127.0.0.1:", base+10) })
+	addresses, sections := Plan{}.listeners(1, []edges.Edge{trial})
 	c, err := bootstrap.Parse([]byte(sections), trial)
 	if err != nil {
 		t.Fatal(err)
@@ -297,15 +297,15 @@ func TestEdgesOfADemo(t *testing.T) {
 	if got := c.Addresses("trial"); len(got) != 1 || got["listen"] != "127.0.0.1:8009" {
 		t.Errorf("the node listens on %v", got)
 	}
-	b, err := json.Marshal(n.Addresses)
+	b, err := json.Marshal(addresses)
 	if err != nil {
 		t.Fatal(err)
 	}
-	var read Addresses
+	var read localcluster.Addresses
 	if err := json.Unmarshal(b, &read); err != nil {
 		t.Fatal(err)
 	}
-	if read.Client != "127.0.0.1:5222" || read.Edges["trial"] != "127.0.0.1:8009" || !strings.Contains(string(b), `"trial":"127.0.0.1:8009"`) {
+	if read.Client != "127.0.0.1:5232" || read.Edges["trial"] != "127.0.0.1:8009" || !strings.Contains(string(b), `"trial":"127.0.0.1:8009"`) {
 		t.Errorf("cluster.json says %s", b)
 	}
 }
@@ -335,7 +335,7 @@ func TestLoadErrors(t *testing.T) {
 	if _, err := Load(dir); !fault.Is(err, fault.NotFound) || !strings.Contains(err.Error(), "muster demo run") {
 		t.Errorf("nothing there gives %v", err)
 	}
-	if err := os.WriteFile(file(dir), []byte("{"), 0o600); err != nil {
+	if err := os.WriteFile(localcluster.File(dir), []byte("{"), 0o600); err != nil {
 		t.Fatal(err)
 	}
 	if _, err := Load(dir); !fault.Is(err, fault.BadRequest) || !strings.Contains(err.Error(), "--clean") {
@@ -379,7 +379,7 @@ func TestInterruptedFirstStart(t *testing.T) {
 		t.Errorf("the end: %v", err)
 	}
 
-	if pid, _ := strconv.Atoi(string(text)); pid == 0 || alive(pid) {
+	if pid, _ := strconv.Atoi(string(text)); pid == 0 || localcluster.Alive(pid) {
 		t.Errorf("process %q is left", text)
 	}
 	if _, err := p.lay(); err != nil {

@@ -29,12 +29,12 @@ func (p person) department() string { return strings.ToUpper(p.team[:1]) + p.tea
 func (c *Cluster) createDepartments(ctx context.Context) error {
 	for i, p := range cast {
 		card := details.Edit{User: p.jid(c.Domain), Title: titles[p.team], Department: p.department(), Phone: fmt.Sprintf("+1 202 555 01%02d", i+1)}
-		if err := c.Nodes[0].operate(ctx, "user.details", card, nil); err != nil {
+		if err := c.Nodes[0].Admin.Operate(ctx, "user.details", card, nil); err != nil {
 			return err
 		}
 
 		member := groups.Users{Group: card.Department, Users: []string{card.User}}
-		if err := c.Nodes[0].operate(ctx, "usergroup.add", member, nil); err != nil {
+		if err := c.Nodes[0].Admin.Operate(ctx, "usergroup.add", member, nil); err != nil {
 			return err
 		}
 	}

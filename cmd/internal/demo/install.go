@@ -5,12 +5,10 @@ import (
 	"context"
 	"errors"
 	"net"
-	"net/http"
 	"os"
 	"path/filepath"
 	"sync"
 
-	"muster/edges/http/adminapi"
 	"muster/feature/operations/notify"
 	"muster/monitor/checklistapi"
 )
@@ -19,28 +17,26 @@ import (
 func (c *Cluster) install(ctx context.Context) error {
 	first := c.Nodes[0]
 	// The first backup starts at once.
-	if err := first.operate(ctx, "backup.passphrase", map[string]string{"passphrase": c.BackupPassphrase}, nil); err != nil {
+	if err := first.Admin.Operate(ctx, "backup.passphrase", map[string]string{"passphrase": c.BackupPassphrase}, nil); err != nil {
 		return err
 	}
 
-	for _, setting := range [][2]string{
-		{"files.address", "https://" + first.Addresses.HTTPS},
-		{"notify.syslog", "udp://" + c.syslogAddress()},
-		{"compliance.enabled", "true"},
-		{"archive.max_age", "0s"},
-		{"presence.auto_approve", "true"}, // the choices for employees without a mail server
-		{"presence.end_times", "true"},
-		{"presence.meeting_alone", "true"},
-		{"push.web", "true"},
-		{"search.groups", visibleGroups},
-	} {
-		if err := first.client().Call(ctx, http.MethodPut, "/settings/"+setting[0], adminapi.SettingChange{Value: setting[1]}, nil); err != nil {
-			return err
-		}
+	err := first.Set(ctx,
+		"files.address", "https://"+first.Addresses.HTTPS,
+		"notify.syslog", "udp://"+c.syslogAddress(),
+		"compliance.enabled", "true",
+		"archive.max_age", "0s",
+		"presence.auto_approve", "true", // the choices for employees without a mail server
+		"presence.end_times", "true",
+		"presence.meeting_alone", "true",
+		"push.web", "true",
+		"search.groups", visibleGroups)
+	if err != nil {
+		return err
 	}
 
 	var tested notify.Tested
-	if err := first.operate(ctx, "alarm.test", notify.Which{}, &tested); err != nil {
+	if err := first.Admin.Operate(ctx, "alarm.test", notify.Which{}, &tested); err != nil {
 		return err
 	}
 	if tested.Failed {
@@ -52,7 +48,7 @@ func (c *Cluster) install(ctx context.Context) error {
 // checkInstalled fails while an item of the checklist is not done. A cluster that is too small for failover keeps that item.
 func (c *Cluster) checkInstalled(ctx context.Context) error {
 	var list checklistapi.List
-	if err := c.Nodes[0].operate(ctx, "checklist.list", struct{}{}, &list); err != nil {
+	if err := c.Nodes[0].Admin.Operate(ctx, "checklist.list", struct{}{}, &list); err != nil {
 		return err
 	}
 
@@ -71,7 +67,7 @@ func (c *Cluster) survivesFailure() bool { return len(c.Nodes) >= 3 }
 // syslogAddress is where the demo receives alarms. The first node uses this port only for TCP.
 func (c *Cluster) syslogAddress() string { return c.Nodes[0].Addresses.Cluster }
 
-func (c *Cluster) alarmLog() string { return filepath.Join(c.dir, "alarms.log") }
+func (c *Cluster) alarmLog() string { return filepath.Join(c.Dir, "alarms.log") }
 
 // receiveAlarms starts the cluster's alarm destination: a syslog server that appends to alarmLog until ctx ends.
 func (c *Cluster) receiveAlarms(ctx context.Context, busy *sync.WaitGroup) error {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"muster/cmd/internal/localcluster"
 	"muster/internal/fault"
 )
 
@@ -19,16 +20,16 @@ func (c *Cluster) writePIDFile(node, pid int) error {
 		return nil
 	}
 
-	name := pidFile(c.dir, node)
+	name := pidFile(c.Dir, node)
 	return fault.Wrap(os.WriteFile(name, []byte(strconv.Itoa(pid)+"\n"), 0o600), fault.Forbidden, "demo.start", name)
 }
 
 // removeStalePIDFiles keeps the kill command from hitting another process that gets the ID of an ended node.
 func (c *Cluster) removeStalePIDFiles() {
 	for node := range c.Nodes {
-		name := pidFile(c.dir, node)
+		name := pidFile(c.Dir, node)
 		text, _ := os.ReadFile(name) // without a file, there is no number
-		if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil && !alive(pid) {
+		if pid, err := strconv.Atoi(strings.TrimSpace(string(text))); err == nil && !localcluster.Alive(pid) {
 			_ = os.Remove(name) // the next call tries again
 		}
 	}

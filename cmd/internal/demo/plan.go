@@ -12,89 +12,31 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"strconv"
-	"strings"
 	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/localcluster"
 	"muster/cmd/internal/modules"
-	"muster/edges"
 	"muster/internal/fault"
-	"muster/internal/security/certs"
 )
 
 // Limits and defaults.
 const (
 	MaxNodes = 6      // nodes of a cluster
 	MaxUsers = 50_000 // users that are made in one go
-	step     = 10     // between the ports of two nodes
 )
 
 // Cluster is what cluster.json holds.
 type Cluster struct {
-	Domain string `json:"domain"`
-	CA     string `json:"ca"` // PEM file of the authority that signed the nodes' certificates
-	Admin  User   `json:"admin"`
-	Users  []User `json:"users"`
-	Nodes  []Node `json:"nodes"`
-	People bool   `json:"people,omitempty"` // the users are a simulated company, whose members answer the first user
+	localcluster.Cluster
+	People bool `json:"people,omitempty"` // the users are a simulated company, whose members answer the first user
 
 	// These are set only with People.
 	Unfinished       bool   `json:"unfinished,omitempty"` // the setup has not ended; the next start continues it
 	BackupPassphrase string `json:"backup_passphrase,omitempty"`
-
-	dir string
-}
-
-// User is somebody who can log in.
-type User struct {
-	JID      string `json:"jid"`
-	Password string `json:"password"`
-}
-
-// Node is one process of the cluster.
-type Node struct {
-	Name      string    `json:"name"`
-	ID        uint32    `json:"id"`
-	PID       int       `json:"pid"`
-	Data      string    `json:"data"`
-	Config    string    `json:"config"`
-	Log       string    `json:"log"`
-	Addresses Addresses `json:"addresses"`
-}
-
-// Addresses are host:port each.
-type Addresses struct {
-	Client    string `json:"client"`     // STARTTLS
-	ClientTLS string `json:"client_tls"` // direct TLS
-	HTTPS     string `json:"https"`
-	Cluster   string `json:"cluster"`
-
-	Edges map[string]string `json:"-"` // the other edges' listeners by name: "sip"; keys beside the ones above
-}
-
-// MarshalJSON implements json.Marshaler.
-func (a Addresses) MarshalJSON() ([]byte, error) {
-	all := map[string]string{"client": a.Client, "client_tls": a.ClientTLS, "https": a.HTTPS, "cluster": a.Cluster}
-	maps.Copy(all, a.Edges)
-	return json.Marshal(all)
-}
-
-// UnmarshalJSON implements json.Unmarshaler.
-func (a *Addresses) UnmarshalJSON(b []byte) error {
-	all := map[string]string{}
-	if err := json.Unmarshal(b, &all); err != nil {
-		return err
-	}
-	for name, to := range map[string]*string{"client": &a.Client, "client_tls": &a.ClientTLS, "https": &a.HTTPS, "cluster": &a.Cluster} {
-		*to = all[name]
-		delete(all, name)
-	}
-	a.Edges = all
-	return nil
 }
 
 // Plan says what cluster to make.
@@ -108,21 +50,11 @@ type Plan struct {
 	People bool // a simulated company on a fully installed cluster, instead of Users
 }
 
-// file is where the description stands.
-func file(dir string) string { return filepath.Join(dir, "cluster.json") }
-
 // Load reads the description of the cluster in dir; NotFound if there is none.
 func Load(dir string) (*Cluster, error) {
-	b, err := os.ReadFile(file(dir))
-	if errors.Is(err, os.ErrNotExist) {
-		return nil, fault.New(fault.NotFound, "demo.load", dir, "there is no cluster in "+dir+"; create one with muster demo run --dir "+dir)
-	}
-	if err != nil {
-		return nil, fault.Wrap(err, fault.Forbidden, "demo.load", dir)
-	}
-	c := &Cluster{dir: dir}
-	if err := json.Unmarshal(b, c); err != nil {
-		return nil, &fault.Error{Code: fault.BadRequest, Op: "demo.load", Subject: file(dir), Text: file(dir) + " is damaged; re-create it with muster demo run --clean", Err: err}
+	c := &Cluster{Dir: dir}
+	if err := c.Load(c); err != nil {
+		return nil, err
 	}
 	return c, nil
 }
@@ -131,13 +63,13 @@ func Load(dir string) (*Cluster, error) {
 func (c *Cluster) save() error {
 	b, err := json.MarshalIndent(c, "", "  ")
 	if err != nil {
-		return fault.Wrap(err, fault.Internal, "demo.save", c.dir)
+		return fault.Wrap(err, fault.Internal, "demo.save", c.Dir)
 	}
-	tmp := file(c.dir) + ".new"
+	tmp := localcluster.File(c.Dir) + ".new"
 	if err := os.WriteFile(tmp, append(b, '\n'), 0o600); err != nil {
-		return fault.Wrap(err, fault.Forbidden, "demo.save", c.dir)
+		return fault.Wrap(err, fault.Forbidden, "demo.save", c.Dir)
 	}
-	return fault.Wrap(os.Rename(tmp, file(c.dir)), fault.Forbidden, "demo.save", c.dir)
+	return fault.Wrap(os.Rename(tmp, localcluster.File(c.Dir)), fault.Forbidden, "demo.save", c.Dir)
 }
 
 // setPID notes a node's process, in what the file says by now: another demo process may have written it.
@@ -170,12 +102,12 @@ func Clean(dir string) error {
 // and the next run asks for --clean.
 func (c *Cluster) discard() {
 	for _, n := range c.Nodes {
-		if os.RemoveAll(filepath.Dir(n.Config)) != nil {
+		if os.RemoveAll(n.Dir()) != nil {
 			return
 		}
 	}
 
-	for _, name := range []string{c.CA, filepath.Join(c.dir, marker), c.dir} {
+	for _, name := range []string{c.CA, filepath.Join(c.Dir, marker), c.Dir} {
 		_ = os.Remove(name) // a directory with other files stays
 	}
 }
@@ -208,15 +140,14 @@ func (p Plan) lay() (*Cluster, error) {
 	if err := os.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(err, fault.Forbidden, "demo.run", dir)
 	}
-	ca, err := certs.NewCA("Muster demo", time.Now())
+	if err := os.WriteFile(filepath.Join(dir, marker), nil, 0o644); err != nil {
+		return nil, fault.Wrap(err, fault.Forbidden, "demo.run", dir)
+	}
+
+	c := &Cluster{Domain: p.Domain, Dir: dir}
+	ca, err := c.NewCA("Muster demo")
 	if err != nil {
 		return nil, err
-	}
-	c := &Cluster{Domain: p.Domain, CA: filepath.Join(dir, "ca.pem"), dir: dir}
-	for name, content := range map[string][]byte{filepath.Join(dir, marker): nil, c.CA: ca.PEM()} {
-		if err := os.WriteFile(name, content, 0o644); err != nil {
-			return nil, fault.Wrap(err, fault.Forbidden, "demo.run", name)
-		}
 	}
 	names := []string{p.Domain}
 	for i := range p.Nodes {
@@ -231,11 +162,9 @@ func (p Plan) lay() (*Cluster, error) {
 	}
 	cert = append(cert, ca.PEM()...)
 	for i := range p.Nodes {
-		n, err := p.layNode(dir, i, cert, key)
-		if err != nil {
+		if err := p.layNode(c, i, cert, key); err != nil {
 			return nil, err
 		}
-		c.Nodes = append(c.Nodes, n)
 	}
 	return c, nil
 }
@@ -243,47 +172,16 @@ func (p Plan) lay() (*Cluster, error) {
 func nodeName(i int) string { return "node" + strconv.Itoa(i+1) }
 
 // layNode gives every node the same certificate: a browser in which somebody accepted it goes on at the next node by itself.
-func (p Plan) layNode(dir string, i int, cert, key []byte) (Node, error) {
-	name := nodeName(i)
-	home := filepath.Join(dir, name)
-	port := func(base int) string { return "127.0.0.1:" + strconv.Itoa(base+p.Ports+i*step) }
-	n := Node{Name: name, Data: filepath.Join(home, "data"), Config: filepath.Join(home, "musterd.yaml"), Log: filepath.Join(home, "musterd.log"),
-		Addresses: Addresses{Client: port(5222), ClientTLS: port(5223), HTTPS: port(8443), Cluster: port(7400)}}
-	sections := n.layEdges(modules.Edges(), port)
-	n.Addresses.Edges["turn"] = port(turnPort)
-	if err := os.MkdirAll(n.Data, 0o700); err != nil {
-		return n, fault.Wrap(err, fault.Forbidden, "demo.run", n.Data)
+func (p Plan) layNode(c *Cluster, i int, cert, key []byte) error {
+	addresses, sections := p.listeners(i, modules.Edges())
+	n := c.Add(nodeName(i), addresses)
+	if err := n.Configure("", sections); err != nil {
+		return err
 	}
-	certFile, keyFile := filepath.Join(home, "cert.pem"), filepath.Join(home, "key.pem")
-	if err := certs.WriteFiles(certFile, keyFile, cert, key); err != nil {
-		return n, err
+	if err := n.WriteCertificate(cert, key); err != nil {
+		return err
 	}
-	conf := fmt.Sprintf("data: data\nname: %s\ncluster:\n  listen: %s\nclient:\n  listen: %s\n  tls_listen: %s\nhttps:\n  listen: %s\ncertificates:\n  cert: cert.pem\n  key: key.pem\n%s",
-		name, n.Addresses.Cluster, n.Addresses.Client, n.Addresses.ClientTLS, n.Addresses.HTTPS, sections)
-	if err := os.WriteFile(n.Config, []byte(conf), 0o600); err != nil {
-		return n, fault.Wrap(err, fault.Forbidden, "demo.run", n.Config)
-	}
-	_, err := bootstrap.Load(n.Config)
-	return n, err
-}
 
-// layEdges gives the listeners of the other edges their addresses, and returns their sections of the bootstrap file.
-func (n *Node) layEdges(list []edges.Edge, port func(base int) string) string {
-	var sections strings.Builder
-	n.Addresses.Edges = map[string]string{}
-	for _, e := range list {
-		if len(e.Listeners) == 0 {
-			continue
-		}
-		fmt.Fprintf(&sections, "%s:\n", e.Name)
-		for _, l := range e.Listeners {
-			address := bootstrap.Off
-			if l.Demo != 0 {
-				address = port(l.Demo)
-				n.Addresses.Edges[l.Name] = address
-			}
-			fmt.Fprintf(&sections, "  %s: %s\n", l.Key, address)
-		}
-	}
-	return sections.String()
+	_, err := bootstrap.Load(n.Config)
+	return err
 }

@@ -1,55 +1,64 @@
 package demo
 
 import (
-	"net"
+	"cmp"
+	"fmt"
 	"strconv"
+	"strings"
 
+	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/localcluster"
 	"muster/cmd/internal/modules"
+	"muster/edges"
 	"muster/internal/fault"
 )
 
-// Where to look for free ports when those of the plan are taken.
 const (
+	step = 10 // between the ports of two nodes
+
+	// Where to look for free ports when those of the plan are taken.
 	portStep  = 100
 	portTries = 200
-	lastPort  = 1<<16 - 1
 )
 
-// basePorts are those of the first node.
-func basePorts() []int {
-	all := []int{5222, 5223, 8443, 7400, turnPort}
-	for _, e := range modules.Edges() {
+// listeners returns the addresses of a node, and the sections of its configuration file for the other edges.
+func (p Plan) listeners(node int, list []edges.Edge) (localcluster.Addresses, string) {
+	address := func(standardPort int) string { return "127.0.0.1:" + strconv.Itoa(standardPort+p.Ports+node*step) }
+	all := localcluster.NewAddresses(address)
+	all.Edges = map[string]string{"turn": address(turnPort)}
+
+	var sections strings.Builder
+	for _, e := range list {
+		if len(e.Listeners) == 0 {
+			continue
+		}
+		fmt.Fprintf(&sections, "%s:\n", e.Name)
 		for _, l := range e.Listeners {
 			if l.Demo != 0 {
-				all = append(all, l.Demo)
+				all.Edges[l.Name] = address(l.Demo)
 			}
+			fmt.Fprintf(&sections, "  %s: %s\n", l.Key, cmp.Or(all.Edges[l.Name], bootstrap.Off))
 		}
 	}
-	return all
+	return all, sections.String()
 }
 
 // freePorts returns the plan's offset, or the next one at which nobody listens on any of the ports.
 func (p Plan) freePorts() (int, error) {
-	for try := range portTries {
-		if offset := p.Ports + try*portStep; p.allFree(offset) {
-			return offset, nil
+	list := modules.Edges()
+	for range portTries {
+		if p.allFree(list) {
+			return p.Ports, nil
 		}
+		p.Ports += portStep
 	}
 	return 0, fault.New(fault.Unavailable, "demo.run", "", "cannot start the demo because the ports it needs are unavailable; choose other ports with --ports N, which adds N to every port number")
 }
 
-func (p Plan) allFree(offset int) bool {
-	for _, base := range basePorts() {
-		for i := range p.Nodes {
-			port := base + offset + i*step
-			if port > lastPort {
-				return false
-			}
-			ln, err := net.Listen("tcp", "127.0.0.1:"+strconv.Itoa(port))
-			if err != nil {
-				return false
-			}
-			_ = ln.Close() // it was only a look
+func (p Plan) allFree(list []edges.Edge) bool {
+	for node := range p.Nodes {
+		if addresses, _ := p.listeners(node, list); addresses.CheckFree() != nil {
+			return false
 		}
 	}
 	return true

@@ -1,6 +1,7 @@
 package demo
 
 import (
+	"cmp"
 	"context"
 	"crypto/rand"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/bootstrap"
+	"muster/cmd/internal/localcluster"
 	"muster/edges/http/adminapi"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -32,18 +34,14 @@ type Runner struct {
 	Release string    // as the nodes introduce themselves
 	Out     io.Writer // what happens, for people
 
-	Up chan struct{} // closed when the cluster is ready; may be nil
-
-	cluster  *Cluster // nil while this run has none to stop
-	exits    chan exit
-	children sync.Map // IDs of the processes that this run has started and that have not ended
+	cluster *Cluster // nil while this run has none to stop
+	exits   chan exit
 }
 
 // exit is the end of a node's process.
 type exit struct {
 	node int
-	pid  int
-	err  error
+	*localcluster.Process
 }
 
 // Run brings the cluster up (the one in the folder, or a new one), says where
@@ -97,9 +95,6 @@ func (r *Runner) serve(ctx context.Context) error {
 	r.describe()
 	if r.Plan.People && !r.cluster.People {
 		r.say("\n%s contains a cluster without simulated users; for a new one with them, add --clean (make run DEMO=1 CLEAN=1)", r.Plan.Dir)
-	}
-	if r.Up != nil {
-		close(r.Up)
 	}
 	r.watch(ctx)
 	return nil
@@ -170,9 +165,9 @@ func (r *Runner) redundant(ctx context.Context) error {
 		want--
 	}
 	first := r.cluster.Nodes[0]
-	return first.await(ctx, readyTime, nil, "does not report enough voters", func(ctx context.Context) bool {
+	return first.Await(ctx, readyTime, "does not report enough voters", func(ctx context.Context) bool {
 		var got adminapi.Replication
-		if first.client().Call(ctx, http.MethodGet, "/replication", nil, &got) != nil {
+		if first.Admin.Call(ctx, http.MethodGet, "/replication", nil, &got) != nil {
 			return false
 		}
 		voters := 0
@@ -198,7 +193,7 @@ func (r *Runner) redundant(ctx context.Context) error {
 
 // enrol gives a node its identity: the first founds the cluster, the others join it.
 func (r *Runner) enrol(ctx context.Context, i int) error {
-	n := &r.cluster.Nodes[i]
+	n := r.cluster.Nodes[i]
 	conf, err := bootstrap.Load(n.Config)
 	if err != nil {
 		return err
@@ -219,7 +214,7 @@ func (r *Runner) enrol(ctx context.Context, i int) error {
 func (r *Runner) join(ctx context.Context, data string, me cluster.Member) (*pki.Identity, error) {
 	first := r.cluster.Nodes[0]
 	var invitation adminapi.Token
-	if err := first.client().Call(ctx, http.MethodPost, "/tokens", nil, &invitation); err != nil {
+	if err := first.Admin.Call(ctx, http.MethodPost, "/tokens", nil, &invitation); err != nil {
 		return nil, err
 	}
 	token, err := pki.ParseToken(invitation.Token)
@@ -231,31 +226,25 @@ func (r *Runner) join(ctx context.Context, data string, me cluster.Member) (*pki
 
 // launch starts a node's process and waits until it answers on its socket.
 func (r *Runner) launch(ctx context.Context, i int) error {
-	n := &r.cluster.Nodes[i]
-	pid, exited, err := n.start(r.Binary)
-	if err != nil {
+	n := r.cluster.Nodes[i]
+	if err := r.cluster.start(i, r.Binary); err != nil {
 		return err
 	}
-	n.PID = pid
-	r.children.Store(pid, true)
-
-	seen := make(chan error, 1)
+	ended := exit{i, n.Process}
 	go func() {
-		err := <-exited
-		r.children.Delete(pid)
-		seen <- err
-		r.exits <- exit{i, pid, err}
+		<-ended.Exited
+		r.exits <- ended
 	}()
 
-	if err := r.cluster.writePIDFile(i, pid); err != nil {
+	if err := r.cluster.writePIDFile(i, n.PID); err != nil {
 		return err
 	}
-	return n.await(ctx, answerTime, seen, "did not answer", n.answers)
+	return awaitAnswer(ctx, n)
 }
 
 func (r *Runner) ready(ctx context.Context, i int) error {
 	n := r.cluster.Nodes[i]
-	if err := n.await(ctx, readyTime, nil, "is not ready", n.serves); err != nil {
+	if err := n.AwaitServices(ctx, readyTime); err != nil {
 		return err
 	}
 	r.say("%s is up (process %d)", n.Name, n.PID)
@@ -292,7 +281,7 @@ func (r *Runner) restart(ctx context.Context, existing *Cluster) error {
 // populate makes the administrator and the users.
 func (r *Runner) populate(ctx context.Context) error {
 	c := r.cluster
-	c.Admin = User{"admin@" + c.Domain, password()}
+	c.Admin = localcluster.User{JID: "admin@" + c.Domain, Password: password()}
 	names := []string{"alice", "bob", "carol"}
 	if r.Plan.Users > 0 {
 		names = names[:0]
@@ -307,43 +296,33 @@ func (r *Runner) populate(ctx context.Context) error {
 		}
 	}
 	for _, name := range names {
-		c.Users = append(c.Users, User{name + "@" + c.Domain, password()})
+		c.Users = append(c.Users, localcluster.User{JID: name + "@" + c.Domain, Password: password()})
 	}
-	all := append([]User{c.Admin}, c.Users...)
-	for start := 0; start < len(all); start += adminapi.MaxBatch {
-		part := all[start:min(start+adminapi.MaxBatch, len(all))]
-		batch, err := newUsers(part)
-		if err != nil {
-			return err
-		}
-		if r.Plan.People {
-			for i := range batch[1:] { // behind the administrator
-				batch[i+1].DisplayName, batch[i+1].Email = cast[i].name, batch[i+1].JID
-			}
-		}
-		if start == 0 {
-			batch[0].Admin, batch[0].DisplayName = true, "Administrator"
-		}
-		var got []adminapi.Outcome
-		if err := c.Nodes[0].client().Call(ctx, http.MethodPost, "/users", batch, &got); err != nil {
-			return err
-		}
-		for _, o := range got {
-			if o.Code != "" {
-				return fault.New(fault.Internal, "demo.users", o.Subject, o.Subject+": "+o.Text)
-			}
+
+	users, err := newUsers(append([]localcluster.User{c.Admin}, c.Users...))
+	if err != nil {
+		return err
+	}
+	users[0].Admin, users[0].DisplayName = true, "Administrator"
+	if r.Plan.People {
+		for i, one := range cast {
+			users[i+1].DisplayName, users[i+1].Email = one.name, users[i+1].JID
 		}
 	}
+	if err := c.Nodes[0].CreateUsers(ctx, users); err != nil {
+		return err
+	}
+
 	// A demo has no second disk.
-	if err := c.Nodes[0].operate(ctx, "checklist.dismiss", map[string]string{"item": "backups"}, nil); err != nil {
+	if err := c.Nodes[0].Admin.Operate(ctx, "checklist.dismiss", map[string]string{"item": "backups"}, nil); err != nil {
 		return err
 	}
 	// whoever is on this machine may play the call manager
-	return c.Nodes[0].client().Call(ctx, http.MethodPut, "/settings/sip.trunks", adminapi.SettingChange{Value: "127.0.0.1"}, nil)
+	return c.Nodes[0].Set(ctx, "sip.trunks", "127.0.0.1")
 }
 
-// newUsers derives the users' verifiers on all processors, with the fewest iterations that clients accept: these are trial accounts.
-func newUsers(users []User) ([]adminapi.NewUser, error) {
+// newUsers derives the users' verifiers on all processors.
+func newUsers(users []localcluster.User) ([]adminapi.NewUser, error) {
 	out, errs := make([]adminapi.NewUser, len(users)), make([]error, len(users))
 	var wg sync.WaitGroup
 	workers := runtime.GOMAXPROCS(0)
@@ -355,23 +334,16 @@ func newUsers(users []User) ([]adminapi.NewUser, error) {
 		})
 	}
 	wg.Wait()
-	for _, err := range errs {
-		if err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
+	return out, cmp.Or(errs...)
 }
 
-func newUser(u User) (adminapi.NewUser, error) {
+func newUser(u localcluster.User) (adminapi.NewUser, error) {
 	salt := make([]byte, scram.SaltSize)
 	_, _ = rand.Read(salt) // never fails
-	v256, v1, err := scram.Derive(u.Password, salt, scram.MinIterations)
-	local, _, _ := strings.Cut(u.JID, "@")
-	as := func(v scram.Verifier) *adminapi.Verifier {
-		return &adminapi.Verifier{Iterations: v.Iterations, Salt: v.Salt, StoredKey: v.StoredKey, ServerKey: v.ServerKey}
-	}
-	return adminapi.NewUser{JID: u.JID, DisplayName: strings.ToUpper(local[:1]) + local[1:], SHA256: as(v256), SHA1: as(v1)}, err
+	user, err := localcluster.WithPassword(u.Password, salt)
+	local := localOf(u.JID)
+	user.JID, user.DisplayName = u.JID, strings.ToUpper(local[:1])+local[1:]
+	return user, err
 }
 
 // password makes a random password of 75 bits without letters that look alike.
@@ -401,7 +373,7 @@ func (r *Runner) watch(ctx context.Context) {
 			return
 		case e := <-r.exits:
 			n := r.cluster.Nodes[e.node]
-			r.say("%s (process %d) has ended: %s. Its messages are in %s; %s starts it again", n.Name, e.pid, exitText(e.err), n.Log, r.again(e.node+1))
+			r.say("%s (process %d) has ended: %s. Its messages are in %s; %s starts it again", n.Name, e.PID, e.State(), n.Log, r.again(e.node+1))
 		case <-tick.C:
 			r.reread()
 			r.cluster.removeStalePIDFiles()
@@ -411,13 +383,13 @@ func (r *Runner) watch(ctx context.Context) {
 
 // reread takes in what run-node wrote to the description.
 func (r *Runner) reread() {
-	c, err := Load(r.cluster.dir)
+	c, err := Load(r.cluster.Dir)
 	if err != nil || len(c.Nodes) != len(r.cluster.Nodes) {
 		return
 	}
 	for i, n := range c.Nodes {
 		if n.PID != r.cluster.Nodes[i].PID {
-			r.cluster.Nodes[i].PID = n.PID
+			r.cluster.Nodes[i].PID, r.cluster.Nodes[i].Process = n.PID, nil
 			r.say("%s runs again (process %d)", n.Name, n.PID)
 		}
 	}
@@ -434,16 +406,14 @@ func (r *Runner) stop() error {
 	var wg sync.WaitGroup
 	for i, n := range r.cluster.Nodes {
 		// A process that is starting does not answer yet. Any other ID may have passed to another program.
-		if _, child := r.children.Load(n.PID); child || n.running() {
-			wg.Go(func() { errs[i] = n.stop() })
+		if n.Process != nil || listens(n) {
+			wg.Go(func() { errs[i] = n.Stop() })
 		}
 	}
 	wg.Wait()
 	r.cluster.removeStalePIDFiles()
-	for _, err := range errs {
-		if err != nil {
-			return err
-		}
+	if err := cmp.Or(errs...); err != nil {
+		return err
 	}
 	r.say("stopped")
 	return nil
@@ -463,26 +433,25 @@ func RunNode(ctx context.Context, dir, binary string, number int, out io.Writer)
 		return fault.Wrap(err, fault.BadRequest, "demo.node", binary)
 	}
 	n := c.Nodes[number-1]
-	pid, exited, err := n.start(binary)
-	if err != nil {
+	if err := c.start(number-1, binary); err != nil {
 		return err
 	}
-	if err := setPID(dir, number-1, pid); err != nil {
+	if err := setPID(dir, number-1, n.PID); err != nil {
 		return err
 	}
-	if err := c.writePIDFile(number-1, pid); err != nil {
+	if err := c.writePIDFile(number-1, n.PID); err != nil {
 		return err
 	}
-	if err := n.await(ctx, answerTime, exited, "did not answer", n.answers); err != nil {
+	if err := awaitAnswer(ctx, n); err != nil {
 		return err
 	}
-	if err := n.await(ctx, readyTime, exited, "is not ready", n.serves); err != nil {
+	if err := n.AwaitServices(ctx, readyTime); err != nil {
 		if fault.Is(err, fault.Timeout) {
-			fmt.Fprintf(out, "%s runs (process %d) and waits: see muster --data %s services\n", n.Name, pid, n.Data)
+			fmt.Fprintf(out, "%s runs (process %d) and waits: see muster --data %s services\n", n.Name, n.PID, n.Data)
 			return nil
 		}
 		return err
 	}
-	fmt.Fprintf(out, "%s is up (process %d)\n", n.Name, pid)
+	fmt.Fprintf(out, "%s is up (process %d)\n", n.Name, n.PID)
 	return nil
 }

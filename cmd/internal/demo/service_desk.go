@@ -31,7 +31,7 @@ func (c *Cluster) createServiceDesk(ctx context.Context) error {
 		{"duty.create", map[string]any{"duty": duty, "name": serviceDeskName, "group": serviceDeskName}},
 		{"duty.take", map[string]any{"duty": duty, "users": []string{serviceDeskHolder + "@" + c.Domain}}},
 	} {
-		if err := c.Nodes[0].operate(ctx, step.operation, step.in, nil); err != nil && !fault.Is(err, fault.Conflict) {
+		if err := c.Nodes[0].Admin.Operate(ctx, step.operation, step.in, nil); err != nil && !fault.Is(err, fault.Conflict) {
 			return err
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/cmd/internal/localcluster"
 	"muster/internal/fault"
 	"muster/internal/network/xmppclient"
 )
@@ -48,9 +49,9 @@ func (c *Cluster) clientTLS() (*tls.Config, error) {
 // its node, and the server recognizes retransmitted messages.
 func (c *Cluster) login(ctx context.Context, who person, node int) (*session, error) {
 	user := who.jid(c.Domain)
-	i := slices.IndexFunc(c.Users, func(u User) bool { return u.JID == user })
+	i := slices.IndexFunc(c.Users, func(u localcluster.User) bool { return u.JID == user })
 	if i < 0 {
-		return nil, fault.New(fault.NotFound, "demo.login", user, file(c.dir)+" has no password for "+user)
+		return nil, fault.New(fault.NotFound, "demo.login", user, localcluster.File(c.Dir)+" has no password for "+user)
 	}
 
 	config, err := c.clientTLS()

@@ -21,7 +21,7 @@ func (r *Runner) enableTURN(ctx context.Context, i int) error {
 	n, first := r.cluster.Nodes[i], firstRelayPort+i*relayPorts
 	_, port, _ := net.SplitHostPort(n.Addresses.Edges["turn"])
 	for _, setting := range [][2]string{{"turn.port", port}, {"turn.relay_ports", fmt.Sprintf("%d-%d", first, first+relayPorts-1)}, {"turn.enabled", "true"}} {
-		if err := n.client().Call(ctx, http.MethodPut, "/settings/"+setting[0], adminapi.SettingChange{Value: setting[1], Node: n.Name}, nil); err != nil {
+		if err := n.Admin.Call(ctx, http.MethodPut, "/settings/"+setting[0], adminapi.SettingChange{Value: setting[1], Node: n.Name}, nil); err != nil {
 			return err
 		}
 	}

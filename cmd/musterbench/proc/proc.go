@@ -220,7 +220,12 @@ func kibibytes(text []byte, name string) int64 {
 }
 
 // Resident returns the RSS of one process in bytes, 0 if it has exited. It is cheap enough for frequent sampling.
-func Resident(pid int) int64 {
+func Resident(pid int) int64 { return statusBytes(pid, "VmRSS:") }
+
+// Anonymous is Resident without the pages of mapped files.
+func Anonymous(pid int) int64 { return statusBytes(pid, "RssAnon:") }
+
+func statusBytes(pid int, name string) int64 {
 	text, _ := os.ReadFile(filepath.Join("/proc", strconv.Itoa(pid), "status"))
-	return kibibytes(text, "VmRSS:")
+	return kibibytes(text, name)
 }

@@ -54,7 +54,7 @@ func (r *run) steady(ctx context.Context) error {
 // keepTyping lets rate users per second begin to type, until ctx ends.
 func (p *pool) keepTyping(ctx context.Context, rate float64) {
 	var typists sync.WaitGroup
-	p.pace(ctx, rate, func(s *session) {
+	p.inTurn(ctx, rate, func(s *session) {
 		to := p.partnerOf(s)
 		s.sendChatState(to, "composing")
 		typists.Go(func() {

@@ -11,6 +11,7 @@ import (
 	"github.com/emiago/sipgo"
 	"github.com/emiago/sipgo/sip"
 
+	"muster/cmd/musterbench/pace"
 	"muster/internal/process/pause"
 	"muster/internal/sip/pidf"
 )
@@ -40,12 +41,12 @@ func (r *run) makeCalls(ctx context.Context) (err error) {
 
 	idle := make(chan *line, r.Users)
 	for user := range r.Users {
-		idle <- &line{trunk: trunk, node: r.cluster.nodes[user%r.Nodes].sip, user: user}
+		idle <- &line{trunk: trunk, node: r.cluster.nodes[user%r.Nodes].Addresses.Edges["sip"], user: user}
 	}
 
 	var calls sync.WaitGroup
 	var first sync.Once
-	atRate(ctx, r.CallRate, func() {
+	for range pace.At(ctx, r.CallRate) {
 		l := <-idle
 		calls.Go(func() {
 			if failure := l.call(ctx); failure != nil {
@@ -55,7 +56,7 @@ func (r *run) makeCalls(ctx context.Context) (err error) {
 			}
 			idle <- l
 		})
-	})
+	}
 	calls.Wait()
 	return err
 }

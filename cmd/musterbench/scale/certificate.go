@@ -8,8 +8,6 @@ import (
 	"encoding/pem"
 	"errors"
 	"net"
-	"os"
-	"path/filepath"
 	"time"
 )
 
@@ -31,14 +29,10 @@ func (c *cluster) useRSA() error {
 		return err
 	}
 
-	files := map[string]*pem.Block{
-		"cert.pem": {Type: "CERTIFICATE", Bytes: cert},
-		"key.pem":  {Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)},
-	}
+	certPEM := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert})
+	keyPEM := pem.EncodeToMemory(&pem.Block{Type: "RSA PRIVATE KEY", Bytes: x509.MarshalPKCS1PrivateKey(key)})
 	for _, n := range c.nodes {
-		for name, block := range files {
-			err = errors.Join(err, os.WriteFile(filepath.Join(n.dir, name), pem.EncodeToMemory(block), 0o600))
-		}
+		err = errors.Join(err, n.WriteCertificate(certPEM, keyPEM))
 	}
 	return err
 }

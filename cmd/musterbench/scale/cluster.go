@@ -3,69 +3,37 @@ package scale
 import (
 	"context"
 	"fmt"
-	"net"
 	"net/http"
-	"os"
-	"path/filepath"
 	"sort"
-	"sync/atomic"
 	"time"
 
-	"muster/cmd/musterbench/proc"
-	"muster/cmd/musterbench/target"
+	"muster/cmd/internal/localcluster"
+	"muster/cmd/musterbench/testbed"
 	"muster/edges/http/adminapi"
 	"muster/monitor"
 )
 
 const (
-	clusterFile     = "cluster.json"
 	noNode          = -1
 	replicationGood = 2 // adminapi.Replication.State
 	adminTimeout    = 10 * time.Second
-	sampleEvery     = 100 * time.Millisecond
 )
 
 // node is one cluster member, across restarts.
 type node struct {
-	name, dir, address string
-	https, sip         string
-	admin              *adminapi.Client
-	process            *process
-	earlierCPU         time.Duration // of its previous processes
-	peakRSS            atomic.Int64  // bytes, since the last reset
+	*localcluster.Node
+	peakRSS testbed.PeakRSS
 }
-
-func (n *node) log() string { return filepath.Join(n.dir, "musterd.log") }
-
-func (n *node) start(bin string, drainTimeout time.Duration) error {
-	p, err := startProcess(n.log(), []string{"MUSTER_DRAIN_TIMEOUT=" + drainTimeout.String()}, filepath.Join(bin, "musterd"), "--config", filepath.Join(n.dir, "musterd.yaml"))
-	if err != nil {
-		return err
-	}
-	if n.process != nil {
-		n.earlierCPU = n.cpu()
-	}
-	n.process = p
-	go func() {
-		for ; !p.exited(); time.Sleep(sampleEvery) {
-			if rss := proc.Resident(p.cmd.Process.Pid); rss > n.peakRSS.Load() {
-				n.peakRSS.Store(rss)
-			}
-		}
-	}()
-	return nil
-}
-
-func (n *node) cpu() time.Duration { return n.earlierCPU + n.process.cpu() }
 
 func (n *node) call(ctx context.Context, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
-	return n.admin.Call(ctx, method, path, in, out)
+	return n.Admin.Call(ctx, method, path, in, out)
 }
 
 // cluster observes the nodes through their administrative sockets.
 type cluster struct {
+	*localcluster.Cluster
 	nodes []*node
 	down  int // the node that was stopped on purpose, or noNode
 
@@ -75,49 +43,29 @@ type cluster struct {
 	misplaced                int    // percentages of users who have yet to fail over or fall back, summed over the nodes
 }
 
-func openCluster(dir string) (*cluster, error) {
-	t, err := target.Load(filepath.Join(dir, clusterFile))
-	if err != nil {
-		return nil, err
+func newCluster(local *localcluster.Cluster) *cluster {
+	c := &cluster{Cluster: local, down: noNode}
+	for _, n := range local.Nodes {
+		c.nodes = append(c.nodes, &node{Node: n})
 	}
-	c := &cluster{down: noNode}
-	for _, n := range t.Nodes {
-		home := filepath.Join(dir, n.Name)
-		c.nodes = append(c.nodes, &node{name: n.Name, dir: home, address: n.DirectTLS, https: n.HTTPS, sip: n.SIP,
-			admin: adminapi.NewClient(filepath.Join(home, "data"))})
-	}
-	return c, nil
+	return c
 }
 
-// checkPorts keeps the load away from another server that uses the ports of the cluster in dir.
-func checkPorts(dir string) error {
-	c, err := openCluster(dir)
-	if err != nil {
-		return err
-	}
-	for _, n := range c.nodes {
-		listener, err := net.Listen("tcp", n.address)
-		if err != nil {
-			return fmt.Errorf("%s cannot start; stop the process that uses its port: %w", n.name, err)
-		}
-		listener.Close()
-	}
-	return nil
-}
-
-func (c *cluster) kill() {
-	for _, n := range c.nodes {
-		if n.process != nil {
-			n.process.stop(os.Kill)
+// cpu returns the CPU time of all processes that a node has had.
+func (c *cluster) cpu(n *node) (total time.Duration) {
+	for _, p := range c.Processes() {
+		if p.Name == n.Name {
+			total += testbed.CPU(p)
 		}
 	}
+	return total
 }
 
 // crashed returns an error if a node has exited unexpectedly.
 func (c *cluster) crashed() error {
 	for i, n := range c.nodes {
-		if i != c.down && n.process.exited() {
-			return fmt.Errorf("%s exited unexpectedly (%s); see %s", n.name, n.process.cmd.ProcessState, n.log())
+		if i != c.down && !n.Running() {
+			return fmt.Errorf("%s exited unexpectedly (%s); see %s", n.Name, n.Process.State(), n.Log)
 		}
 	}
 	return nil
@@ -140,7 +88,7 @@ func (c *cluster) replication(ctx context.Context) (state adminapi.Replication, 
 			c.messageTerm = max(c.messageTerm, n.Term)
 		}
 		for i, n := range c.nodes {
-			if n.name == l.Leader && i != c.down {
+			if n.Name == l.Leader && i != c.down {
 				leader = i
 				c.messageLeader, c.controlLeader = i, state.Leader
 			}
@@ -159,7 +107,7 @@ func (c *cluster) unhealthy(ctx context.Context) string {
 
 	c.misplaced = 0
 	for _, n := range ha.Nodes {
-		if c.down != noNode && n.Node == c.nodes[c.down].name {
+		if c.down != noNode && n.Node == c.nodes[c.down].Name {
 			c.misplaced += n.Home
 		} else {
 			c.misplaced += 100 - n.Home
@@ -170,7 +118,7 @@ func (c *cluster) unhealthy(ctx context.Context) string {
 	for _, n := range ha.Nodes {
 		pending := n.State != monitor.HANormal
 		if c.down != noNode {
-			pending = n.Node == c.nodes[c.down].name && (n.State == monitor.HANormal || n.Users > 0 && n.Home > 0)
+			pending = n.Node == c.nodes[c.down].Name && (n.State == monitor.HANormal || n.Users > 0 && n.Home > 0)
 		}
 		if pending {
 			return fmt.Sprintf("%s is in state %q and serves %d%% of its users", n.Node, n.State, n.Home)
@@ -193,7 +141,7 @@ func (c *cluster) unhealthy(ctx context.Context) string {
 			return err.Error()
 		}
 		if !status.Ready || !status.Complete {
-			return fmt.Sprintf("%s is not ready: %s %s", n.name, status.Reason, status.Missing)
+			return fmt.Sprintf("%s is not ready: %s %s", n.Name, status.Reason, status.Missing)
 		}
 	}
 	return ha.OneMore

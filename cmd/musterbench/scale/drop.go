@@ -3,6 +3,8 @@ package scale
 import (
 	"context"
 	"net/http"
+
+	"muster/cmd/musterbench/pace"
 )
 
 // dropClients lets the largest minority of the nodes close their client ports, until their clients have gone.
@@ -10,8 +12,8 @@ func (r *run) dropClients(ctx context.Context) error {
 	first := r.Nodes/2 + 1
 	nodes := r.cluster.nodes[first:]
 	service := func(action string) error {
-		return concurrently(len(nodes), func(i int) error {
-			return nodes[i].admin.Call(ctx, http.MethodPost, "/services/client-connections/"+action, nil, nil)
+		return pace.Parallel(ctx, concurrentWrites, len(nodes), func(i int) error {
+			return nodes[i].Admin.Call(ctx, http.MethodPost, "/services/client-connections/"+action, nil, nil)
 		})
 	}
 	connected := func() (n int) {

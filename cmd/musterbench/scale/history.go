@@ -3,11 +3,11 @@ package scale
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"slices"
 	"strings"
 	"time"
 
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/target"
 )
 
@@ -26,7 +26,7 @@ func (r *run) importHistory(ctx context.Context, n *node, rosters target.Rosters
 	}
 
 	r.logf("importing %d archived messages", r.Users*r.History*messagesPerChat)
-	return concurrently(r.Users, func(user int) error {
+	return pace.Parallel(ctx, concurrentWrites, r.Users, func(user int) error {
 		if user > 0 && user%archivesPerReport == 0 {
 			r.logf("   %d of %d archives", user, r.Users)
 		}
@@ -62,7 +62,7 @@ func (r *run) importRoomHistory(ctx context.Context) error {
 	if r.Rooms > 0 {
 		r.logf("importing the history of %d rooms", r.Rooms*teams)
 	}
-	return concurrently(r.Rooms*teams, func(i int) error {
+	return pace.Parallel(ctx, concurrentWrites, r.Rooms*teams, func(i int) error {
 		room := roomJID(i/teams, i%teams)
 		said := func(int) (from, to, kind string) { return room + "/colleague", room, "groupchat" }
 		return importArchive(ctx, r.cluster.survivor(), "room.migrate", "room", room, min(r.History, maxRoomHistory), said)
@@ -86,7 +86,7 @@ func importArchive(ctx context.Context, n *node, operation, field, owner string,
 		Messages int
 		Left     []string
 	}
-	if err := n.admin.Call(ctx, http.MethodPost, "/operations/"+operation, in, &out); err != nil {
+	if err := n.Admin.Operate(ctx, operation, in, &out); err != nil {
 		return fmt.Errorf("importing the archive of %s: %w", owner, err)
 	}
 	if out.Messages != count {

@@ -27,7 +27,7 @@ func (r *run) read(ctx context.Context) (reading, error) {
 	now := reading{time: time.Now(), messages: r.chatters.ledger.Count(), clients: r.clients,
 		controlTerm: r.cluster.controlTerm, messageTerm: r.cluster.messageTerm}
 	for _, n := range r.cluster.nodes {
-		now.nodes = append(now.nodes, NodeUsage{Name: n.name, CPU: n.cpu().Seconds(), PeakRSS: n.peakRSS.Swap(0) / mebibyte})
+		now.nodes = append(now.nodes, NodeUsage{Name: n.Name, CPU: r.cluster.cpu(n).Seconds(), PeakRSS: n.peakRSS.Reset() / mebibyte})
 	}
 	return now, err
 }

@@ -2,7 +2,7 @@
 //
 // The coordinating process runs the nodes and the chatting clients, so that one clock and one ledger cover every
 // message. Idle clients run in child processes, because open files are limited per process. The only caller is
-// `musterbench scale`. Invariant: a run never modifies the prepared data, and signals only its own children.
+// `musterbench scale`. Invariant: a run signals only its own children.
 package scale
 
 import (
@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/target"
+	"muster/cmd/musterbench/testbed"
 	"muster/cmd/musterbench/webchat"
 	"muster/internal/process/openfiles"
 )
@@ -52,6 +53,7 @@ type Options struct {
 	Dataset
 	Teams
 	Behavior
+	testbed.Options
 	Login          string            `help:"Log in with a roster request and presence over direct TLS (minimal), or as the web chat does (webchat)." enum:"minimal,webchat" default:"minimal"`
 	Certificate    string            `help:"Give the nodes a certificate with this type of key." enum:"ecdsa,rsa" default:"ecdsa"`
 	AllHands       int               `help:"Let this many users join one room in the all-hands phase." default:"5000"`
@@ -62,8 +64,6 @@ type Options struct {
 	PrepareOnly    bool              `help:"Prepare the data and exit."`
 	RaiseVersion   bool              `help:"Raise the cluster version first, for data that an older release prepared."`
 	Data           string            `help:"Keep the prepared data and the last run in this directory (default: a temporary one)." placeholder:"DIR"`
-	Bin            string            `help:"Use muster and musterd from this directory (default: that of musterbench)." placeholder:"DIR"`
-	Ports          int               `help:"Add this offset to all ports when preparing the data."`
 	CPULimit       int               `help:"Let the nodes run for only this percentage of the time in the stall, drop and failover phases. 0: no limit."`
 	Phases         []string          `help:"Select phases; logins always runs." enum:"baseline,large-group,logins,steady,all-hands,stall,drop,failover,fallback,rolling" default:"baseline,steady,failover,fallback,rolling"`
 	Set            map[string]string `help:"Change a cluster setting for this run." placeholder:"NAME=VALUE"`

@@ -46,7 +46,7 @@ func (r *run) phases(ctx context.Context) error {
 	for turn := 1; err == nil && r.selected("rolling") && turn <= r.Nodes; turn++ {
 		i := (killed + turn) % r.Nodes
 		stop := func(ctx context.Context) error { return r.stopNode(ctx, i, syscall.SIGTERM) }
-		err = r.measureConnections(ctx, "rolling "+r.cluster.nodes[i].name, stop, r.restartNode)
+		err = r.measureConnections(ctx, "rolling "+r.cluster.nodes[i].Name, stop, r.restartNode)
 	}
 	return err
 }
@@ -111,7 +111,7 @@ func divideUp(a, b int) int { return (a + b - 1) / b }
 
 func (r *run) killLeader(ctx context.Context) error {
 	leader := r.cluster.messageLeader // the previous phase has ended with a healthy cluster
-	r.report.Killed = r.cluster.nodes[leader].name
+	r.report.Killed = r.cluster.nodes[leader].Name
 	r.logf("%s leads the message log, %s the control log", r.report.Killed, r.cluster.controlLeader)
 	return r.stopNode(ctx, leader, os.Kill)
 }
@@ -123,19 +123,19 @@ func (r *run) stopNode(ctx context.Context, i int, signal os.Signal) error {
 	if err := r.poll(request{}); err != nil {
 		return err
 	}
-	if err := n.process.cmd.Process.Signal(signal); err != nil {
+	if err := n.Process.Signal(signal); err != nil {
 		return err
 	}
-	r.logf("%s %s with %d clients", signal, n.name, r.Users-r.clients.Online)
+	r.logf("%s %s with %d clients", signal, n.Name, r.Users-r.clients.Online)
 	if err := r.awaitOnline(ctx, r.Users); err != nil {
 		return err
 	}
-	err := r.await(ctx, r.Timeout, func() (string, error) { return unless(n.process.exited(), "%s has not exited", n.name), nil })
+	err := r.await(ctx, r.Timeout, func() (string, error) { return unless(!n.Running(), "%s has not exited", n.Name), nil })
 	if err != nil {
 		return err
 	}
-	if state := n.process.cmd.ProcessState; signal != os.Kill && !state.Success() {
-		r.report.Failures = append(r.report.Failures, n.name+" did not shut down cleanly: "+state.String())
+	if state := n.Process.State(); signal != os.Kill && !state.Success() {
+		r.report.Failures = append(r.report.Failures, n.Name+" did not shut down cleanly: "+state.String())
 	}
 	return r.awaitHealthy(ctx)
 }

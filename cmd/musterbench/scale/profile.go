@@ -33,7 +33,7 @@ func (r *run) startProfile(ctx context.Context) {
 func (r *run) saveProfiles(ctx context.Context, n *node, phase string) error {
 	ctx, cancel := context.WithTimeout(ctx, r.Profile+r.Timeout)
 	defer cancel()
-	body, _, err := n.admin.Stream(ctx, http.MethodGet, "/diagnosis?profile="+r.Profile.String(), nil)
+	body, _, err := n.Admin.Stream(ctx, http.MethodGet, "/diagnosis?profile="+r.Profile.String(), nil)
 	if err != nil {
 		return err
 	}
@@ -53,7 +53,7 @@ func (r *run) saveProfiles(ctx context.Context, n *node, phase string) error {
 	for _, name := range names {
 		profile, err := fs.ReadFile(archive, name)
 		if err == nil {
-			err = os.WriteFile(filepath.Join(r.dir, phase+"."+path.Dir(name)+".pprof"), profile, 0o600)
+			err = os.WriteFile(filepath.Join(r.cluster.Dir, phase+"."+path.Dir(name)+".pprof"), profile, 0o600)
 		}
 		if err != nil {
 			return err

@@ -16,6 +16,8 @@ import (
 	"sync"
 	"time"
 
+	"muster/cmd/internal/localcluster"
+	"muster/cmd/musterbench/testbed"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 )
@@ -33,7 +35,6 @@ type run struct {
 	stopTraffic func()
 	last        reading // at the end of the previous phase
 	report      Report
-	dir         string // of this run
 	posts       int    // to the all-hands room
 	unprofiled  string // the current phase, until its profile has begun
 	profiles    sync.WaitGroup
@@ -44,14 +45,7 @@ func Run(ctx context.Context, o Options, progress io.Writer) (report *Report, er
 	if err := o.check(); err != nil {
 		return nil, err
 	}
-	if o.Bin == "" {
-		self, err := os.Executable()
-		if err != nil {
-			return nil, err
-		}
-		o.Bin = filepath.Dir(self)
-	}
-	if o.Bin, err = filepath.Abs(o.Bin); err != nil {
+	if err := o.FindPrograms(); err != nil {
 		return nil, err
 	}
 	if o.Data == "" {
@@ -64,28 +58,26 @@ func Run(ctx context.Context, o Options, progress io.Writer) (report *Report, er
 			}
 		}()
 	}
-	lock, err := lockData(o.Data)
-	if err != nil {
-		return nil, err
-	}
-	defer lock.Close()
-	r := &run{Options: o, progress: progress, dir: filepath.Join(o.Data, "run"), stopTraffic: func() {},
+
+	r := &run{Options: o, progress: progress, stopTraffic: func() {},
 		report: Report{Dataset: o.Dataset, Teams: o.Teams, Behavior: o.Behavior, Login: o.Login, Certificate: o.Certificate,
 			ChatPaused: o.PauseChat, QuietLogins: o.QuietLogins, Rate: o.Rate, PresenceRate: o.PresenceRate}}
-	return r.execute(ctx)
+	bed := testbed.Bed{Options: o.Options, Dir: o.Data, Domain: domain, Nodes: o.Nodes, Users: 1, Dataset: o.Dataset, Fill: r.importDataset, Logf: r.logf}
+	err = bed.Run(ctx, func(c *localcluster.Cluster) (err error) {
+		if !o.PrepareOnly {
+			r.cluster = newCluster(c)
+			report, err = r.execute(ctx)
+		}
+		return err
+	})
+	return report, err
 }
 
 func (r *run) execute(ctx context.Context) (_ *Report, err error) {
-	if err := r.copyPrepared(ctx, r.dir); err != nil || r.PrepareOnly {
-		return nil, err
-	}
-	if r.cluster, err = openCluster(r.dir); err != nil {
-		return nil, err
-	}
 	ctx, cancel := context.WithCancel(ctx)
 	defer func() {
 		cancel()
-		r.cluster.kill()
+		r.cluster.Kill()
 		for _, w := range r.workers {
 			w.kill()
 		}
@@ -106,10 +98,10 @@ func (r *run) execute(ctx context.Context) (_ *Report, err error) {
 	r.report.finish(r.chatters.ledger, r.MaxLatency)
 	var text bytes.Buffer
 	if err = r.report.WriteJSON(&text); err == nil {
-		err = os.WriteFile(filepath.Join(r.dir, "report.json"), text.Bytes(), 0o600)
+		err = os.WriteFile(filepath.Join(r.cluster.Dir, "report.json"), text.Bytes(), 0o600)
 	}
 	if len(r.report.Failures) > 0 {
-		err = errors.Join(err, fmt.Errorf("%s (logs and data: %s)", strings.Join(r.report.Failures, "; "), r.dir))
+		err = errors.Join(err, fmt.Errorf("%s (logs and data: %s)", strings.Join(r.report.Failures, "; "), r.cluster.Dir))
 	}
 	return &r.report, err
 }
@@ -127,9 +119,9 @@ func (r *run) start(ctx context.Context) (err error) {
 	config := poolConfig{Dataset: r.Dataset, Teams: r.Teams, Behavior: r.Behavior, Login: r.Login, Members: users[:r.Chatters], Logins: r.Logins}
 	r.idle = users[r.Chatters:]
 	for _, n := range r.cluster.nodes {
-		address := n.address
+		address := n.Addresses.ClientTLS
 		if r.web() {
-			address = n.https
+			address = n.Addresses.HTTPS
 		}
 		config.Addresses = append(config.Addresses, address)
 		if err := r.startNode(n); err != nil {
@@ -160,7 +152,7 @@ func (r *run) raiseVersion(ctx context.Context) error {
 	if err := r.awaitHealthy(ctx); err != nil {
 		return err
 	}
-	return r.muster(ctx, "cluster", "version", "raise")
+	return r.muster(ctx, r.cluster.survivor(), "cluster", "version", "raise")
 }
 
 func (r *run) configure(ctx context.Context) error {
@@ -196,10 +188,13 @@ func (r *run) startNode(n *node) error {
 	if r.FollowProgress { // the node's own limit cannot follow it
 		drainTimeout = max(drainTimeout, time.Hour)
 	}
-	if err := n.start(r.Bin, drainTimeout); err != nil {
+	n.Env = []string{"MUSTER_DRAIN_TIMEOUT=" + drainTimeout.String()}
+	if err := n.Start(filepath.Join(r.Bin, "musterd")); err != nil {
 		return err
 	}
-	r.logf("started %s (PID %d)", n.name, n.process.cmd.Process.Pid)
+
+	n.peakRSS.Watch(n.Process)
+	r.logf("started %s (PID %d)", n.Name, n.PID)
 	return nil
 }
 

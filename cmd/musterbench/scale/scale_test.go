@@ -1,8 +1,6 @@
 package scale
 
 import (
-	"os"
-	"path/filepath"
 	"reflect"
 	"slices"
 	"strings"
@@ -123,31 +121,6 @@ func TestHealthChecksAvoidAClosedPort(t *testing.T) {
 				t.Error("the node is not tried again")
 			}
 		})
-	}
-}
-
-func TestDataDirectory(t *testing.T) {
-	dir, d := t.TempDir(), Dataset{Nodes: 3, Users: 9, Contacts: 2, Rosters: "ring"}
-	lock, err := lockData(dir)
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer lock.Close()
-	if _, err := lockData(dir); err == nil {
-		t.Error("locked twice")
-	}
-	if _, err := lockData(filepath.Dir(dir)); err == nil {
-		t.Error("claimed a directory with other files")
-	}
-	if err := os.WriteFile(filepath.Join(dir, datasetFile), []byte(`{"nodes":3,"users":9,"contacts":2,"rosters":"ring"}`), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	if ok, err := d.preparedIn(dir); !ok {
-		t.Errorf("not reused: %v", err)
-	}
-	d.Rosters = "scattered"
-	if _, err := d.preparedIn(dir); err == nil {
-		t.Error("reused with other parameters")
 	}
 }
 

@@ -1,16 +1,15 @@
 package scale
 
 import (
-	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"net/http"
 	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
+
+	"muster/cmd/musterbench/pace"
 )
 
 const (
@@ -96,11 +95,11 @@ func (r *run) createRooms(ctx context.Context) error {
 		return nil
 	}
 	r.logf("creating %d rooms", len(rows))
-	file := filepath.Join(r.dir, "rooms.csv")
+	file := filepath.Join(r.cluster.Dir, "rooms.csv")
 	if err := os.WriteFile(file, []byte("room,owner,members,members only\n"+strings.Join(rows, "")), 0o600); err != nil {
 		return err
 	}
-	return r.muster(ctx, "room", "import", "-q", file)
+	return r.muster(ctx, r.cluster.survivor(), "room", "import", "-q", file)
 }
 
 func (r *run) createGroups(ctx context.Context) error {
@@ -108,24 +107,9 @@ func (r *run) createGroups(ctx context.Context) error {
 	if len(groups) > 0 {
 		r.logf("creating %d shared roster groups", len(groups))
 	}
-	return concurrently(len(groups), func(i int) error { return r.createGroup(ctx, fmt.Sprint("Team ", i), groups[i]) })
-}
-
-// concurrently makes n administrative writes, and returns the first error.
-func concurrently(n int, write func(i int) error) error {
-	var all sync.WaitGroup
-	errs, slots := make([]error, n), make(limiter, concurrentWrites)
-	for i := range n {
-		release := slots.acquire()
-		all.Go(func() {
-			defer release()
-			errs[i] = write(i)
-		})
-	}
-	all.Wait()
-	return cmp.Or(errs...)
+	return pace.Parallel(ctx, concurrentWrites, len(groups), func(i int) error { return r.createGroup(ctx, fmt.Sprint("Team ", i), groups[i]) })
 }
 
 func (r *run) createGroup(ctx context.Context, name string, members []int) error {
-	return r.cluster.survivor().admin.Call(ctx, http.MethodPost, "/operations/roster.group-add", map[string]any{"group": name, "users": jids(members)}, nil)
+	return r.cluster.survivor().Admin.Operate(ctx, "roster.group-add", map[string]any{"group": name, "users": jids(members)}, nil)
 }

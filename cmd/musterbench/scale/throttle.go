@@ -19,13 +19,10 @@ const (
 
 // throttle stops and continues the nodes in turn, until the returned function is called.
 func (r *run) throttle(running, stopped time.Duration) (end func()) {
-	var processes []*process
-	for _, n := range r.cluster.nodes {
-		processes = append(processes, n.process)
-	}
+	processes := r.cluster.Processes()
 	send := func(signal syscall.Signal) {
 		for _, p := range processes {
-			_ = p.cmd.Process.Signal(signal) // fails only after the exit
+			_ = p.Signal(signal) // fails only after the exit
 		}
 	}
 

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"muster/internal/process/pause"
+	"muster/cmd/musterbench/pace"
 )
 
 // startTraffic sends messages and presence updates at the given rates per second until stop is called.
@@ -15,7 +15,7 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 	ctx, cancel := context.WithCancel(ctx)
 	var senders sync.WaitGroup
 	senders.Go(func() {
-		p.pace(ctx, messages, func(s *session) {
+		p.inTurn(ctx, messages, func(s *session) {
 			if p.chatPaused.Load() {
 				return
 			}
@@ -27,7 +27,7 @@ func (p *pool) startTraffic(ctx context.Context, messages, updates float64) (sto
 	})
 	senders.Go(func() {
 		sequence := 0
-		p.pace(ctx, updates, func(s *session) {
+		p.inTurn(ctx, updates, func(s *session) {
 			sequence++
 			s.status = "update " + strconv.Itoa(sequence)
 			s.send(s.presence())
@@ -54,26 +54,15 @@ func (p *pool) pauseChat(paused bool) (resume func()) {
 	return func() { p.chatPaused.Store(false) }
 }
 
-// pace lets the online clients act in turn.
-func (p *pool) pace(ctx context.Context, rate float64, act func(*session)) {
+// inTurn lets the online clients act in turn.
+func (p *pool) inTurn(ctx context.Context, rate float64, act func(*session)) {
 	turn := 0
-	atRate(ctx, rate, func() {
+	for range pace.At(ctx, rate) {
 		for range p.sessions {
 			turn = (turn + 1) % len(p.sessions)
 			if p.sessions[turn].ifOnline(act) {
 				break
 			}
 		}
-	})
-}
-
-// atRate calls act rate times per second until ctx ends. The loop is open: a slow server does not lower the rate.
-func atRate(ctx context.Context, rate float64, act func()) {
-	if rate == 0 {
-		return
-	}
-	interval := time.Duration(float64(time.Second) / rate)
-	for due := time.Now(); pause.For(ctx, time.Until(due)) == nil; due = due.Add(interval) {
-		act()
 	}
 }

@@ -2,6 +2,9 @@ package site
 
 import (
 	"context"
+	"os"
+	"os/exec"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -15,7 +18,8 @@ func (n *node) measureCLI(ctx context.Context) {
 		n.record(ctx, "start of muster "+line, func() (time.Duration, error) {
 			var runs []time.Duration
 			for range 5 {
-				cmd := n.command(ctx, strings.Fields(line)...)
+				cmd := exec.CommandContext(ctx, filepath.Join(n.options.Bin, "muster"), strings.Fields(line)...)
+				cmd.Env = append(os.Environ(), "MUSTER_DATA="+n.Data)
 				if err := cmd.Run(); err != nil {
 					return 0, err
 				}

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
+	"muster/cmd/musterbench/pace"
 )
 
 // workers is the number of concurrent requests, which the server commits in batches.
@@ -16,7 +16,7 @@ const workers = 32
 
 // fill adds everything but the LDAP users to a new site.
 func (n *node) fill(ctx context.Context, s size) error {
-	if err := n.set(ctx, "c2s.unlimited_networks", "127.0.0.0/8"); err != nil {
+	if err := n.Set(ctx, "c2s.unlimited_networks", "127.0.0.0/8"); err != nil {
 		return err
 	}
 
@@ -40,22 +40,8 @@ func (n *node) fill(ctx context.Context, s size) error {
 	return nil
 }
 
-// concurrently calls do with 0 to count-1, until one call fails.
-func concurrently(ctx context.Context, count int, do func(i int) error) error {
-	calls, ended := errgroup.WithContext(ctx)
-	calls.SetLimit(workers)
-	for i := 0; i < count && ended.Err() == nil; i++ {
-		calls.Go(func() error { return do(i) })
-	}
-
-	if err := calls.Wait(); err != nil {
-		return err
-	}
-	return ctx.Err()
-}
-
 func (n *node) fillGroups(ctx context.Context) error {
-	if err := n.set(ctx, "ldap.policy_groups", "(cn=dept-*)"); err != nil {
+	if err := n.Set(ctx, "ldap.policy_groups", "(cn=dept-*)"); err != nil {
 		return err
 	}
 	return n.muster(ctx, "ldap", "sync-groups")
@@ -97,7 +83,7 @@ func (n *node) importArchive(ctx context.Context, operation string, in object, c
 		}
 
 		in["xml"] = "<archive xmlns='urn:xmpp:pie:0#mam'>" + xml.String() + "</archive>"
-		if err := n.admin.Operate(ctx, operation, in, nil); err != nil {
+		if err := n.Admin.Operate(ctx, operation, in, nil); err != nil {
 			return err
 		}
 	}
@@ -106,9 +92,9 @@ func (n *node) importArchive(ctx context.Context, operation string, in object, c
 
 func (n *node) fillAbsences(ctx context.Context, s size) error {
 	until := strconv.Itoa(time.Now().Year()+5) + "-01-01" // a prepared site is reused
-	return concurrently(ctx, s.absences, func(i int) error {
+	return pace.Parallel(ctx, workers, s.absences, func(i int) error {
 		absence := object{"user": userJID(1 + i), "message": "On leave", "until": until, "deputy": userJID(2 + i)}
-		if err := n.admin.Operate(ctx, "absence.set", absence, nil); err != nil {
+		if err := n.Admin.Operate(ctx, "absence.set", absence, nil); err != nil {
 			return err
 		}
 		return n.setQuietHours(ctx, 1+s.absences+i)
@@ -118,7 +104,7 @@ func (n *node) fillAbsences(ctx context.Context, s size) error {
 // fillAudit repeats a change that has no effect.
 func (n *node) fillAudit(ctx context.Context, s size) error {
 	present := s.users - 1 - s.absences
-	return concurrently(ctx, s.audit, func(i int) error {
-		return n.admin.Operate(ctx, "absence.clear", object{"user": userJID(1 + s.absences + i%present)}, nil)
+	return pace.Parallel(ctx, workers, s.audit, func(i int) error {
+		return n.Admin.Operate(ctx, "absence.clear", object{"user": userJID(1 + s.absences + i%present)}, nil)
 	})
 }

@@ -16,7 +16,7 @@ import (
 // measureImports imports as many contacts and rooms again as the site was filled with.
 func (n *node) measureImports(ctx context.Context) {
 	n.record(ctx, "import of contacts", func() (time.Duration, error) {
-		roster, err := rosterapi.OpList.Do(ctx, n.admin, rosterapi.Query{User: userJID(n.users / 2)})
+		roster, err := rosterapi.OpList.Do(ctx, n.Admin, rosterapi.Query{User: userJID(n.users / 2)})
 		if err != nil {
 			return 0, err
 		}
@@ -42,7 +42,7 @@ func (n *node) importContacts(ctx context.Context, distance int) error {
 
 func (n *node) importRooms(ctx context.Context, prefix string, count int) error {
 	const maxRooms = 100_000
-	if err := n.set(ctx, "rooms.max_persistent", strconv.Itoa(maxRooms)); err != nil {
+	if err := n.Set(ctx, "rooms.max_persistent", strconv.Itoa(maxRooms)); err != nil {
 		return err
 	}
 

@@ -145,7 +145,7 @@ func (n *node) run(ctx context.Context, o operation.Operation, input string, res
 	in, err := decodeInput(o, input)
 	for err == nil {
 		var out any
-		if err := n.admin.Run(ctx, o, in, &out); err != nil {
+		if err := n.Admin.Run(ctx, o, in, &out); err != nil {
 			return err
 		}
 

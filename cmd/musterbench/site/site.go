@@ -2,27 +2,28 @@
 // declared operation and console page at each, and reports the server's CPU time.
 //
 // The only caller is `musterbench site`. Invariants: every declared operation is measured or listed with the reason why
-// it is not; a run never modifies a prepared site, and signals only its own children.
+// it is not; a run signals only its own children.
 package site
 
 import (
 	"context"
 	"fmt"
 	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
 	"time"
+
+	"muster/cmd/internal/localcluster"
+	"muster/cmd/musterbench/testbed"
 )
 
 // Options configures a run. The fields are the flags of `musterbench site`.
 type Options struct {
+	testbed.Options
 	Scales  []float64 `help:"Measure at these sizes. 1 is a site with 75,000 users." default:"0.1,1"`
 	Data    string    `help:"Keep the filled sites in this directory, and reuse them." default:".cache/site" placeholder:"DIR"`
-	Ports   int       `help:"Add this offset to every port of a new site."`
 	Running string    `help:"Measure the running demo cluster in this directory instead. It must have the data of a filled site, and the run changes it." placeholder:"DIR"`
-	Bin     string    `help:"Run muster and musterd from this directory (default: that of musterbench)." placeholder:"DIR"`
 
 	Only     *regexp.Regexp `help:"Measure only the rows that match this regular expression." placeholder:"REGEXP"`
 	Skip     *regexp.Regexp `help:"Leave out the rows that match this regular expression." placeholder:"REGEXP"`
@@ -40,20 +41,11 @@ func (o *Options) selects(row string) bool {
 // Run measures each size in turn, and writes its progress to log. The report is valid even with an error.
 func Run(ctx context.Context, o Options, log io.Writer) (*Report, error) {
 	report := &Report{unmeasured: unmeasured(declared())}
-	if o.Bin == "" {
-		self, err := os.Executable()
-		if err != nil {
-			return report, err
-		}
-		o.Bin = filepath.Dir(self)
+	if err := o.FindPrograms(); err != nil {
+		return report, err
 	}
-
 	if o.Running != "" {
-		n, err := attach(ctx, o.Running, &o, log)
-		if err == nil {
-			err = n.measure(ctx, report)
-		}
-		return report, report.verdict(err)
+		return report, report.verdict(measureRunning(ctx, &o, report, log))
 	}
 
 	for _, scale := range slices.Sorted(slices.Values(o.Scales)) {
@@ -67,26 +59,46 @@ func Run(ctx context.Context, o Options, log io.Writer) (*Report, error) {
 	return report, report.verdict(nil)
 }
 
-func measureScale(ctx context.Context, o *Options, scale float64, report *Report, log io.Writer) error {
-	s := store{filepath.Join(o.Data, fmt.Sprint("scale-", scale))}
-	size := sizeAt(scale)
-
-	if !s.isPrepared() {
-		if err := s.clear(); err != nil {
-			return err
-		}
-		if err := withNode(ctx, s.run(), o, size, log, func(n *node) error { return n.fill(ctx, size) }); err != nil {
-			return err
-		}
-		if err := s.keep(); err != nil {
-			return err
-		}
-	}
-
-	if err := s.checkOut(ctx); err != nil {
+func measureRunning(ctx context.Context, o *Options, report *Report, log io.Writer) error {
+	c, err := localcluster.Open(o.Running)
+	if err != nil {
 		return err
 	}
-	return withNode(ctx, s.run(), o, size, log, func(n *node) error { return n.measure(ctx, report) })
+	n, err := attach(ctx, c, o, log)
+	if err != nil {
+		return err
+	}
+	return n.measure(ctx, report)
+}
+
+func measureScale(ctx context.Context, o *Options, scale float64, report *Report, log io.Writer) error {
+	const startTime = 90 * time.Second
+	dir, err := filepath.Abs(filepath.Join(o.Data, fmt.Sprint("scale-", scale))) // slapd needs absolute paths
+	if err != nil {
+		return err
+	}
+
+	size := sizeAt(scale)
+	bed := testbed.Bed{
+		Options: o.Options,
+		Dir:     dir,
+		Domain:  domain,
+		Nodes:   1,
+		Dataset: object{"scale": scale},
+		Logf:    func(format string, args ...any) { fmt.Fprintf(log, format+"\n", args...) },
+		Fill: func(ctx context.Context, c *localcluster.Cluster) error {
+			return withDirectory(ctx, c, o, size, log, func(n *node) error { return n.fill(ctx, size) })
+		},
+	}
+	return bed.Run(ctx, func(c *localcluster.Cluster) error {
+		if err := c.Nodes[0].Start(filepath.Join(o.Bin, "musterd")); err != nil {
+			return err
+		}
+		if err := c.Nodes[0].AwaitServices(ctx, startTime); err != nil {
+			return err
+		}
+		return withDirectory(ctx, c, o, size, log, func(n *node) error { return n.measure(ctx, report) })
+	})
 }
 
 // measure adds a column to the report. The imports come last, because they make the site larger.

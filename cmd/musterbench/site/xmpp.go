@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 )
@@ -67,7 +68,7 @@ func (n *node) setQuietHours(ctx context.Context, user int) error {
 
 func (n *node) fillFiles(ctx context.Context, s size) error {
 	const owners = 50
-	return concurrently(ctx, owners, func(owner int) error {
+	return pace.Parallel(ctx, workers, owners, func(owner int) error {
 		c, err := n.login(ctx, owner)
 		if err != nil {
 			return err
@@ -116,11 +117,11 @@ func (n *node) upload(ctx context.Context, c *client.Conn, name string, size int
 // fillRecords lets pairs of users chat. The recipient reads each burst before the next one is sent.
 func (n *node) fillRecords(ctx context.Context, s size) error {
 	const pairs, burst, firstUser = workers, 16, 80
-	if err := n.set(ctx, "compliance.enabled", "true"); err != nil {
+	if err := n.Set(ctx, "compliance.enabled", "true"); err != nil {
 		return err
 	}
 
-	return concurrently(ctx, pairs, func(pair int) error {
+	return pace.Parallel(ctx, workers, pairs, func(pair int) error {
 		sender, err := n.login(ctx, firstUser+2*pair)
 		if err != nil {
 			return err
@@ -182,7 +183,7 @@ func (n *node) bringOnline(ctx context.Context) (logOut func(), err error) {
 		go c.Serve(func(frame []byte) { answerPing(c, frame) })
 		return c.Send([]byte("<presence/>"))
 	}
-	if err := n.step(ctx, fmt.Sprint(len(online), " logins"), func() error { return concurrently(ctx, len(online), comeOnline) }); err != nil {
+	if err := n.step(ctx, fmt.Sprint(len(online), " logins"), func() error { return pace.Parallel(ctx, workers, len(online), comeOnline) }); err != nil {
 		logOut()
 		return nil, err
 	}

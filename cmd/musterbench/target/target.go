@@ -45,7 +45,6 @@ type Node struct {
 	DirectTLS string
 	StartTLS  string
 	HTTPS     string
-	SIP       string
 }
 
 // Target is everything that a scenario connects to.
@@ -70,7 +69,6 @@ type clusterFile struct {
 			Client    string `json:"client"`
 			ClientTLS string `json:"client_tls"`
 			HTTPS     string `json:"https"`
-			SIP       string `json:"sip"`
 		} `json:"addresses"`
 	} `json:"nodes"`
 }
@@ -106,7 +104,7 @@ func parseCluster(path string, text []byte) (*Target, error) {
 	}
 	for _, n := range file.Nodes {
 		t.Nodes = append(t.Nodes, Node{Name: n.Name, PID: n.PID, DirectTLS: n.Addresses.ClientTLS, StartTLS: n.Addresses.Client,
-			HTTPS: n.Addresses.HTTPS, SIP: n.Addresses.SIP})
+			HTTPS: n.Addresses.HTTPS})
 	}
 	if len(t.Nodes) == 0 {
 		return nil, fault.New(fault.BadRequest, "target.load", path, "the cluster file names no nodes")

@@ -34,7 +34,7 @@ func TestBackup(t *testing.T) {
 	s := newStage(t, c, 9)
 	s.enter()
 	report := newTable("Backup, restore and membership (3 nodes)", "case", "outcome", "time")
-	b := &archive{stage: s, root: t, report: report, file: filepath.Join(c.dir, "cluster.backup"), key: filepath.Join(c.dir, "passphrase")}
+	b := &archive{stage: s, root: t, report: report, file: filepath.Join(c.Dir, "cluster.backup"), key: filepath.Join(c.Dir, "passphrase")}
 	if err := os.WriteFile(b.key, []byte(passphrase+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -224,7 +224,7 @@ func (b *archive) secrets() {
 	}
 	b.without(b.file, append([]string{b.people[0].user.JID(), domain}, canaries...))
 	for _, n := range b.nodes {
-		b.without(n.logFile, canaries)
+		b.without(n.Log, canaries)
 	}
 }
 
@@ -263,7 +263,7 @@ func (b *archive) damaged() {
 	target := b.newFolder().lay(b.t, "nobody")
 	before := fingerprint(b.t, target.dir)
 	for _, d := range all {
-		file := filepath.Join(b.dir, "damaged.backup")
+		file := filepath.Join(b.Dir, "damaged.backup")
 		if err := os.WriteFile(file, d.content, 0o600); err != nil {
 			b.t.Fatal(err)
 		}
@@ -369,7 +369,7 @@ func (b *archive) introduce(n *node) {
 		b.t.Fatal(err)
 	}
 	member := b.nodes[0]
-	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: 5 * time.Second}, "tcp", member.clusterAddr, &tls.Config{
+	conn, err := tls.DialWithDialer(&net.Dialer{Timeout: 5 * time.Second}, "tcp", member.Addresses.Cluster, &tls.Config{
 		MinVersion: tls.VersionTLS13, NextProtos: []string{mesh.ALPN}, Certificates: []tls.Certificate{*id.TLSCertificate()},
 		InsecureSkipVerify: true, // the intruder trusts everybody
 	})
@@ -392,7 +392,7 @@ func (b *archive) introduce(n *node) {
 func (b *archive) foreign() {
 	b.heir.cluster.t = b.t
 	token := strings.TrimSpace(b.nodes[0].mustMuster("node", "token"))
-	_, errs, status := b.heir.musterIn(token, "node", "join", b.nodes[0].clusterAddr, "--token-file", "-")
+	_, errs, status := b.heir.musterIn(token, "node", "join", b.nodes[0].Addresses.Cluster, "--token-file", "-")
 	if status == 0 || !strings.Contains(errs, "belongs to") {
 		b.t.Errorf("a folder of another cluster joined: %d %s", status, errs)
 	}
@@ -402,7 +402,7 @@ func (b *archive) foreign() {
 	founder.start()
 	founder.awaitReady(readyTime)
 	stranger := other.lay(b.t, "stranger")
-	_, errs, status = stranger.musterIn(token, "node", "join", founder.clusterAddr, "--token-file", "-")
+	_, errs, status = stranger.musterIn(token, "node", "join", founder.Addresses.Cluster, "--token-file", "-")
 	if status == 0 || !strings.Contains(errs, "another cluster") {
 		b.t.Errorf("a token of another cluster: %d %s", status, errs)
 	}
@@ -429,8 +429,8 @@ func (b *archive) wiped() {
 	empty(b.t, n.data)
 	n.start()
 	select {
-	case <-n.exited:
-		if n.cmd.ProcessState.ExitCode() == 0 {
+	case <-n.Process.Exited:
+		if n.Process.State().ExitCode() == 0 {
 			b.t.Error("musterd ends without a complaint on an empty folder")
 		}
 	case <-time.After(time.Minute):

@@ -4,7 +4,6 @@ package crashtest
 
 import (
 	"fmt"
-	"net/http"
 	"slices"
 	"testing"
 	"time"
@@ -69,9 +68,7 @@ func (s *sited) importRing(devices []*device) {
 			pairs = append(pairs, adminapi.Pair{User: d.user.JID(), Contact: devices[(i+k)%len(devices)].user.JID()})
 		}
 	}
-	for batch := range slices.Chunk(pairs, adminapi.MaxBatch) {
-		s.nodes[0].must(http.MethodPost, "/contacts", batch, nil)
-	}
+	s.check(s.nodes[0].AddContacts(s.t.Context(), pairs))
 	// Replication of the import is not part of the first measurement.
 	if differ := s.digests(time.Minute); differ != "" {
 		s.t.Fatalf("the import was not replicated to all nodes: %s", differ)

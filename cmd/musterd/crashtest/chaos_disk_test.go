@@ -26,7 +26,7 @@ type volume struct{ at, image, loop string }
 
 // newVolume makes one at a node's data folder, before the node is laid.
 func newVolume(c *testCluster, t *testing.T, name string) (*volume, error) {
-	v := &volume{at: filepath.Join(c.dir, name, "data"), image: filepath.Join(c.dir, name+".img")}
+	v := &volume{at: filepath.Join(c.Dir, name, "data"), image: filepath.Join(c.Dir, name+".img")}
 	if err := os.MkdirAll(v.at, 0o700); err != nil {
 		return nil, err
 	}
@@ -112,7 +112,7 @@ const fullTime = 25 * time.Second
 func diskFull(leads bool, fill func(v *volume) error) func(c *trial) {
 	return func(c *trial) {
 		n := c.onVolume()
-		life := n.process
+		life := n.Process
 		c.makeLead(n, leads)
 		c.during(n, func() {
 			if err := fill(c.volume); err != nil {
@@ -138,7 +138,7 @@ func diskFull(leads bool, fill func(v *volume) error) func(c *trial) {
 		if !n.running() {
 			c.t.Errorf("the process ended: %s", lastError(n))
 		}
-		if !eventually(readyTime, 50*time.Millisecond, func() bool { return n.settled() || !n.running() }) || n.process != life {
+		if !eventually(readyTime, 50*time.Millisecond, func() bool { return n.settled() || !n.running() }) || n.Process != life {
 			c.t.Errorf("%s did not become well again:\n%s", n.name, n.lastWords())
 		}
 		c.remark("ready %.1f s after it, by itself", time.Since(begun).Seconds())
@@ -162,7 +162,7 @@ func (c *trial) onVolume() *node {
 // hungDisk freezes the file system below a node: every write hangs, and the node must return without a restart.
 func hungDisk(c *trial) {
 	n := c.onVolume()
-	process := n.cmd
+	process := n.Process
 	c.during(n, func() {
 		if _, err := command("fsfreeze", "-f", c.volume.at); err != nil {
 			c.t.Fatal(err)
@@ -172,7 +172,7 @@ func hungDisk(c *trial) {
 			c.t.Fatal(err)
 		}
 	})
-	if c.comeBack(n); n.cmd != process {
+	if c.comeBack(n); n.Process != process {
 		c.t.Errorf("%s exited after its disk hung for 15 s:\n%s", n.name, n.lastWords())
 	}
 }
@@ -181,7 +181,7 @@ func hungDisk(c *trial) {
 func (c *trial) comeBack(n *node) {
 	begun := time.Now()
 	if !n.running() {
-		c.remark("ended: status %d", n.cmd.ProcessState.ExitCode())
+		c.remark("ended: status %d", n.Process.State().ExitCode())
 		n.start()
 	}
 	n.awaitReady(readyTime)
@@ -238,8 +238,8 @@ func brokenSync(leads bool) func(c *trial) {
 				return
 			}
 			c.at = time.Now()
-			c.remark("ended with %d: %s", n.cmd.ProcessState.ExitCode(), lastError(n))
-			if n.cmd.ProcessState.ExitCode() == 0 {
+			c.remark("ended with %d: %s", n.Process.State().ExitCode(), lastError(n))
+			if n.Process.State().ExitCode() == 0 {
 				c.t.Errorf("%s ended with status 0 after a sync that failed", n.name)
 			}
 			time.Sleep(downTime)
@@ -253,7 +253,7 @@ func brokenSync(leads bool) func(c *trial) {
 // lastError is the last line of a node's log that tells of an error.
 func lastError(n *node) string {
 	last, end := "", ""
-	b, err := os.ReadFile(n.logFile)
+	b, err := os.ReadFile(n.Log)
 	if err != nil {
 		return err.Error()
 	}
@@ -276,7 +276,7 @@ func lastError(n *node) string {
 	if _, text, ok := strings.Cut(last, " msg="); ok {
 		last = text
 	}
-	return fmt.Sprintf("%.200s", strings.TrimSpace(strings.ReplaceAll(last, n.cluster.dir, "")))
+	return fmt.Sprintf("%.200s", strings.TrimSpace(strings.ReplaceAll(last, n.cluster.Dir, "")))
 }
 
 // lateTime is how long after it serves a node may still come upon damage in a table that it has not read before.
@@ -331,15 +331,15 @@ func (c *trial) ended(n *node, pattern string) {
 // line, with the remedy, and no stack of calls.
 func (c *trial) endedWell(n *node, what string) {
 	c.t.Helper()
-	if status := n.cmd.ProcessState.ExitCode(); status != 70 {
+	if status := n.Process.State().ExitCode(); status != 70 {
 		c.t.Errorf("%s: %s ended with status %d, want 70", what, n.name, status)
 	}
-	b, err := os.ReadFile(n.logFile)
+	b, err := os.ReadFile(n.Log)
 	if err != nil {
 		c.t.Fatal(err)
 	}
 	told := 0
-	for line := range strings.Lines(string(b[n.logged:])) {
+	for line := range strings.Lines(string(b[n.Process.LogStart:])) {
 		if strings.HasPrefix(line, "panic:") || strings.HasPrefix(line, "fatal error:") || strings.HasPrefix(line, "goroutine ") {
 			c.t.Errorf("%s: %s ended with a stack: %s", what, n.name, line)
 		}

@@ -10,7 +10,6 @@ import (
 	"net"
 	"os"
 	"path/filepath"
-	"slices"
 	"sync"
 	"testing"
 	"time"
@@ -125,7 +124,7 @@ func (w *network) carry(in net.Conn, n *node) {
 		in.Close()
 		return
 	}
-	out, err := net.DialTimeout("tcp", n.clusterAddr, time.Second)
+	out, err := net.DialTimeout("tcp", n.Addresses.Cluster, time.Second)
 	if err != nil {
 		in.Close()
 		return
@@ -201,12 +200,9 @@ func (w *network) dialer(in net.Conn) string {
 	if inode == 0 {
 		return ""
 	}
-	w.c.mu.Lock()
-	procs := slices.Clone(w.c.procs)
-	w.c.mu.Unlock()
-	for _, p := range procs {
-		if holds(p.cmd.Process.Pid, fmt.Sprintf("socket:[%d]", inode)) {
-			return p.node
+	for _, p := range w.c.Processes() {
+		if holds(p.PID, fmt.Sprintf("socket:[%d]", inode)) {
+			return p.Name
 		}
 	}
 	return ""

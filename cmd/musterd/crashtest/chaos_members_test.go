@@ -11,7 +11,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/musterbench/target"
 	"muster/edges/http/adminapi"
 )
 
@@ -66,7 +65,7 @@ func behindSnapshot(c *trial) {
 // backupAndRestore takes a backup under load, which another cluster begins with.
 func backupAndRestore(c *trial) {
 	c.at = time.Now()
-	file, key := filepath.Join(c.dir, fmt.Sprintf("%s.backup", c.ledger.Tag())), filepath.Join(c.dir, "passphrase")
+	file, key := filepath.Join(c.Dir, fmt.Sprintf("%s.backup", c.ledger.Tag())), filepath.Join(c.Dir, "passphrase")
 	if err := os.WriteFile(key, []byte("a passphrase of some length\n"), 0o600); err != nil {
 		c.t.Fatal(err)
 	}
@@ -94,18 +93,9 @@ const herdSize = 300
 // herd makes the clients that only wait, all at the node that will be hit.
 func (a *arena) herd(t *testing.T) []*device {
 	t.Helper()
-	var made []adminapi.NewUser
-	var users []target.User
-	for i := range herdSize {
-		u := target.User{Local: fmt.Sprintf("h%03d", i), Domain: domain, Password: target.Secret(fmt.Sprintf("secret-%03d", i))}
-		users = append(users, u)
-		made = append(made, adminapi.NewUser{JID: u.JID(), Password: string(u.Password)})
-	}
-	for chunk := range slices.Chunk(made, 100) {
-		var outcomes []adminapi.Outcome
-		a.nodes[0].must(http.MethodPost, "/users", chunk, &outcomes)
-	}
-	herd := devicesFor(t, users, a.devices[0].places, a.caFile, "SCRAM-SHA-256")
+	users := numberedUsers("h%03d", herdSize)
+	a.check(a.nodes[0].createUsers(users...))
+	herd := devicesFor(t, users, a.devices[0].places, a.CA, "SCRAM-SHA-256")
 	victim := slices.Index(a.nodes, a.follower())
 	for _, d := range herd {
 		d.seat, d.partners = victim, nil

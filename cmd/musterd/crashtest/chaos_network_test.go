@@ -210,7 +210,7 @@ func neverSynced(publisher bool) func(*trial) {
 }
 
 func (n *node) acceptsClients() bool {
-	conn, err := net.DialTimeout("tcp", n.tlsAddr, time.Second)
+	conn, err := net.DialTimeout("tcp", n.Addresses.ClientTLS, time.Second)
 	if err == nil {
 		conn.Close()
 	}

@@ -10,11 +10,10 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
-	"muster/cmd/musterbench/target"
+	"muster/cmd/internal/localcluster"
 	"muster/internal/security/certs"
 	"muster/internal/testutil/freeport"
 )
@@ -51,8 +50,7 @@ func killEjabberd(t *testing.T, report *table, round int) {
 	stuck := crowdAround(t, e.devices, b, func() {
 		at = time.Now()
 		victim := e.nodes[1]
-		_ = victim.cmd.Process.Kill()
-		<-victim.exited
+		victim.process.End(os.Kill)
 		time.Sleep(downTime)
 		e.start(t, victim, "")
 		e.await(t, victim)
@@ -64,9 +62,9 @@ func killEjabberd(t *testing.T, report *table, round int) {
 
 // ejabberd is a cluster of two from the Debian package, on 127.0.0.1 with an epmd of its own.
 type ejabberd struct {
+	localcluster.Group
 	dir, version, libs string
 	epmdPort           int
-	epmd               *exec.Cmd
 	nodes              []*peerNode
 	devices            []*device
 }
@@ -74,8 +72,7 @@ type ejabberd struct {
 type peerNode struct {
 	name, dir string
 	port      int
-	cmd       *exec.Cmd
-	exited    chan struct{}
+	process   *localcluster.Process
 }
 
 const ejabberdConfig = `hosts: ["` + domain + `"]
@@ -117,11 +114,7 @@ func newEjabberd(t *testing.T) *ejabberd {
 		t.Fatal(err)
 	}
 	e.epmdPort = portOf(freeport.Address(t))
-	e.epmd = exec.Command("epmd", "-address", "127.0.0.1", "-port", strconv.Itoa(e.epmdPort))
-	e.epmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := e.epmd.Start(); err != nil {
-		t.Fatal(err)
-	}
+	e.run(t, exec.Command("epmd", "-address", "127.0.0.1", "-port", strconv.Itoa(e.epmdPort)), e.dir)
 	ca, err := certs.NewCA("crash test", time.Now())
 	if err != nil {
 		t.Fatal(err)
@@ -164,11 +157,9 @@ func (e *ejabberd) found(t *testing.T, ca *certs.CA) {
 	if err := os.WriteFile(caFile, ca.PEM(), 0o644); err != nil {
 		t.Fatal(err)
 	}
-	var users []target.User
+	users := numberedUsers("p%02d", crowdSize)
 	var register strings.Builder
-	for i := range crowdSize {
-		u := target.User{Local: fmt.Sprintf("p%02d", i), Domain: domain, Password: target.Secret(fmt.Sprintf("secret-%02d", i))}
-		users = append(users, u)
+	for _, u := range users {
 		fmt.Fprintf(&register, "ejabberd_auth:try_register(<<\"%s\">>, <<\"%s\">>, <<\"%s\">>), ", u.Local, domain, string(u.Password))
 	}
 	first, second := e.nodes[0], e.nodes[1]
@@ -197,22 +188,21 @@ func (e *ejabberd) start(t *testing.T, n *peerNode, eval string) {
 	if eval != "" {
 		args = append(args, "-eval", "timer:sleep(1500), "+eval)
 	}
-	out, err := os.OpenFile(filepath.Join(n.dir, "out.log"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
+	cmd := exec.Command("erl", args...)
+	cmd.Env = append(os.Environ(), "HOME="+n.dir, "ERL_LIBS="+e.libs, "ERL_EPMD_PORT="+strconv.Itoa(e.epmdPort),
+		"EJABBERD_CONFIG_PATH="+filepath.Join(n.dir, "ejabberd.yml"), "EJABBERD_LOG_PATH="+filepath.Join(n.dir, "ejabberd.log"),
+		"ERL_CRASH_DUMP="+filepath.Join(n.dir, "crash.dump"))
+	n.process = e.run(t, cmd, n.dir)
+}
+
+func (e *ejabberd) run(t *testing.T, cmd *exec.Cmd, dir string) *localcluster.Process {
+	t.Helper()
+	cmd.Dir, cmd.SysProcAttr = dir, dieWithTest
+	p, err := e.Start(filepath.Base(dir), cmd, filepath.Join(dir, "out.log"))
 	if err != nil {
 		t.Fatal(err)
 	}
-	defer out.Close()
-	n.cmd = exec.Command("erl", args...)
-	n.cmd.Dir, n.cmd.Stdout, n.cmd.Stderr = n.dir, out, out
-	n.cmd.Env = append(os.Environ(), "HOME="+n.dir, "ERL_LIBS="+e.libs, "ERL_EPMD_PORT="+strconv.Itoa(e.epmdPort),
-		"EJABBERD_CONFIG_PATH="+filepath.Join(n.dir, "ejabberd.yml"), "EJABBERD_LOG_PATH="+filepath.Join(n.dir, "ejabberd.log"),
-		"ERL_CRASH_DUMP="+filepath.Join(n.dir, "crash.dump"))
-	n.cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := n.cmd.Start(); err != nil {
-		t.Fatal(err)
-	}
-	n.exited = make(chan struct{})
-	go func(cmd *exec.Cmd, exited chan struct{}) { _ = cmd.Wait(); close(exited) }(n.cmd, n.exited)
+	return p
 }
 
 func (e *ejabberd) awaitFile(t *testing.T, n *peerNode) {
@@ -244,13 +234,6 @@ func (e *ejabberd) words(n *peerNode) string {
 }
 
 func (e *ejabberd) end() {
-	for _, n := range e.nodes {
-		if n.cmd != nil {
-			_ = n.cmd.Process.Kill()
-			<-n.exited
-		}
-	}
-	_ = e.epmd.Process.Kill()
-	_ = e.epmd.Wait()
+	e.Kill()
 	_ = os.RemoveAll(e.dir)
 }

@@ -185,7 +185,7 @@ func freezeFollower(d time.Duration) func(*trial) {
 // starve leaves a node no file descriptors for new connections, and takes all that are left.
 func starve(c *trial) {
 	n := c.follower()
-	pid := n.cmd.Process.Pid
+	pid := n.PID
 	var was unix.Rlimit
 	open, err := os.ReadDir("/proc/" + strconv.Itoa(pid) + "/fd")
 	if err == nil {
@@ -201,7 +201,7 @@ func starve(c *trial) {
 	c.during(n, func() {
 		var held []net.Conn
 		for range 60 {
-			if conn, err := net.DialTimeout("tcp", n.clientAddr, time.Second); err == nil {
+			if conn, err := net.DialTimeout("tcp", n.Addresses.Client, time.Second); err == nil {
 				held = append(held, conn)
 			}
 		}
@@ -211,7 +211,7 @@ func starve(c *trial) {
 		}
 	})
 	if !n.running() {
-		c.t.Errorf("the process ended with status %d", n.cmd.ProcessState.ExitCode())
+		c.t.Errorf("the process ended with status %d", n.Process.State().ExitCode())
 		n.start()
 	} else if err := unix.Prlimit(pid, unix.RLIMIT_NOFILE, &was, nil); err != nil {
 		c.t.Fatal(err)

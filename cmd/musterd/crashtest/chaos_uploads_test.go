@@ -64,7 +64,7 @@ func (u *uploads) stop() {
 
 // session uploads over one XMPP connection until something fails.
 func (u *uploads) session(ctx context.Context, d *device, n *node) error {
-	conn, err := client.Login(ctx, client.Options{Address: n.tlsAddr, Transport: client.Direct, TLS: d.tls, Mechanism: d.mechanism,
+	conn, err := client.Login(ctx, client.Options{Address: n.Addresses.ClientTLS, Transport: client.Direct, TLS: d.tls, Mechanism: d.mechanism,
 		Timeout: entryTime, Flow: client.Unbound}, d.user)
 	if err != nil {
 		return err
@@ -129,7 +129,7 @@ func urlAt(n *node, address string) string {
 	if err != nil {
 		return address
 	}
-	parsed.Host = n.httpsAddr
+	parsed.Host = n.Addresses.HTTPS
 	return parsed.String()
 }
 

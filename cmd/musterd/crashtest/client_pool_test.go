@@ -5,9 +5,7 @@ package crashtest
 import (
 	"cmp"
 	"context"
-	"fmt"
 	"net"
-	"net/http"
 	"slices"
 	"sync"
 	"testing"
@@ -16,7 +14,6 @@ import (
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/ledger"
 	"muster/cmd/musterbench/target"
-	"muster/edges/http/adminapi"
 )
 
 const (
@@ -165,25 +162,11 @@ func comebacks(devices []*device, at time.Time) comeback {
 func (c *testCluster) crowd(size int) []*device {
 	t := c.t
 	t.Helper()
-	var made []adminapi.NewUser
-	var users []target.User
-	for i := range size {
-		u := target.User{Local: fmt.Sprintf("p%02d", i), Domain: domain, Password: target.Secret(fmt.Sprintf("secret-%02d", i))}
-		users = append(users, u)
-		made = append(made, adminapi.NewUser{JID: u.JID(), Password: string(u.Password)})
-	}
-	for batch := range slices.Chunk(made, adminapi.MaxBatch) {
-		var outcomes []adminapi.Outcome
-		c.nodes[0].must(http.MethodPost, "/users", batch, &outcomes)
-		for _, o := range outcomes {
-			if o.Code != "" {
-				t.Fatalf("%s: %s %s", o.Subject, o.Code, o.Text)
-			}
-		}
-	}
+	users := numberedUsers("p%02d", size)
+	c.check(c.nodes[0].createUsers(users...))
 	var places []place
 	for _, n := range c.nodes {
-		places = append(places, place{n.name, func() string { return n.tlsAddr }})
+		places = append(places, place{n.name, func() string { return n.Addresses.ClientTLS }})
 	}
-	return devicesFor(t, users, places, c.caFile, "SCRAM-SHA-256")
+	return devicesFor(t, users, places, c.CA, "SCRAM-SHA-256")
 }

@@ -64,12 +64,12 @@ func login(n *node, user target.User, resource string) (*client.Conn, error) {
 }
 
 func loginWith(n *node, user target.User, resource, mechanism string) (*client.Conn, error) {
-	conf, err := client.TLSConfig(n.cluster.caFile, domain, client.Direct, false)
+	conf, err := client.TLSConfig(n.cluster.CA, domain, client.Direct, false)
 	if err != nil {
 		return nil, err
 	}
 	return client.Login(context.Background(), client.Options{
-		Address: n.tlsAddr, Transport: client.Direct, TLS: conf, Mechanism: mechanism, Resource: resource, Timeout: loginTime,
+		Address: n.Addresses.ClientTLS, Transport: client.Direct, TLS: conf, Mechanism: mechanism, Resource: resource, Timeout: loginTime,
 	}, user)
 }
 

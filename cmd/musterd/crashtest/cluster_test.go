@@ -4,23 +4,26 @@ package crashtest
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/tls"
 	"encoding/json"
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"net/http"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
-	"sync"
 	"syscall"
 	"testing"
 	"time"
 
+	"muster/cmd/internal/localcluster"
+	"muster/cmd/musterbench/target"
 	"muster/edges/http/adminapi"
 	"muster/internal/security/certs"
 	"muster/internal/testutil/freeport"
@@ -33,7 +36,6 @@ const domain = "example.test"
 const (
 	commandTime = 30 * time.Second // of one muster command
 	readyTime   = 2 * time.Minute  // from a start until the node serves clients
-	stopTime    = 20 * time.Second // from SIGTERM to the process's end
 )
 
 // bin is the folder of the binaries under test.
@@ -72,46 +74,25 @@ func prepare(m *testing.M) (int, error) {
 	return m.Run(), nil
 }
 
-// testCluster is a cluster of processes.
+// testCluster is a cluster of processes, whose methods fail the test.
 type testCluster struct {
-	t      *testing.T // of the test that is running now
-	dir    string
-	ca     *certs.CA
-	caFile string
-	nodes  []*node
-	web    *http.Client
-	front  func(n *node) string // address at which the others reach a new node; nil: its own
-	bin    string               // folder of the binaries that new nodes run
-	host   string               // IP address of new nodes; "": loopback
-
-	mu    sync.Mutex
-	procs []*process
+	localcluster.Cluster
+	t     *testing.T // of the test that is running now
+	ca    *certs.CA
+	nodes []*node
+	web   *http.Client
+	front func(n *node) string // address at which the others reach a new node; nil: its own
+	bin   string               // folder of the binaries that new nodes run
+	host  string               // IP address of new nodes; "": loopback
 }
 
-// process is one life of a node.
-type process struct {
-	node   string
-	logged int64 // bytes of the log when it began
-	cmd    *exec.Cmd
-	exited chan struct{} // closed when it has ended
-}
-
-// node is one process of a cluster, or its folder.
+// node is a member of a testCluster.
 type node struct {
-	cluster *testCluster
-	name    string
-	dir     string
-	data    string
-	config  string
-	logFile string
-
-	clientAddr, tlsAddr, httpsAddr, clusterAddr string
-
-	bin   string   // folder of its binaries
-	env   []string // besides the test's own
-	wrap  []string // command that the process is started by; empty: none
-	admin *adminapi.Client
-	*process
+	*localcluster.Node
+	name, dir, data string // as in Node
+	cluster         *testCluster
+	bin             string   // folder of its binaries
+	wrap            []string // command that the process is started by; empty: none
 }
 
 // newCluster founds a cluster of nodes with these names, as an operator does, and waits until it serves.
@@ -164,16 +145,11 @@ func newFolder(t *testing.T) *testCluster {
 	if err != nil {
 		t.Fatal(err)
 	}
-	ca, err := certs.NewCA("crash test", time.Now())
-	if err != nil {
-		t.Fatal(err)
-	}
-	c := &testCluster{t: t, dir: dir, ca: ca, caFile: filepath.Join(dir, "ca.pem"), bin: bin}
-	if err := os.WriteFile(c.caFile, ca.PEM(), 0o600); err != nil {
-		t.Fatal(err)
-	}
+	c := &testCluster{Dir: dir, t: t, bin: bin}
+	c.ca, err = c.NewCA("crash test")
+	c.check(err)
 	c.web = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{
-		TLSClientConfig: &tls.Config{RootCAs: ca.Pool(), ServerName: domain}, MaxIdleConnsPerHost: 2,
+		TLSClientConfig: &tls.Config{RootCAs: c.ca.Pool(), ServerName: domain}, MaxIdleConnsPerHost: 2,
 	}}
 	t.Cleanup(func() {
 		c.end()
@@ -186,51 +162,48 @@ func newFolder(t *testing.T) *testCluster {
 	return c
 }
 
-// end ends every process.
-func (c *testCluster) end() {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	c.web.CloseIdleConnections()
-	for _, p := range c.procs {
-		_ = p.cmd.Process.Signal(syscall.SIGCONT)
-		_ = p.cmd.Process.Kill()
-		<-p.exited
+// check ends the test after an error.
+func (c *testCluster) check(err error) {
+	c.t.Helper()
+	if err != nil {
+		c.t.Fatal(err)
 	}
 }
 
-// lay makes the folder, certificate and bootstrap file of a new node.
-func (c *testCluster) lay(t *testing.T, name string) *node {
+// end ends every process.
+func (c *testCluster) end() {
+	c.web.CloseIdleConnections()
+	c.Kill()
+}
+
+// dieWithTest ends a child process if the test's own is killed.
+var dieWithTest = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+
+// freeAddress returns an address of the host of new nodes.
+func (c *testCluster) freeAddress(t *testing.T) string {
+	host, port, _ := net.SplitHostPort(freeport.Address(t))
+	return net.JoinHostPort(cmp.Or(c.host, host), port)
+}
+
+// lay makes the folder, certificate and configuration file of a new node. That file ends with the given sections.
+func (c *testCluster) lay(t *testing.T, name string, sections ...string) *node {
 	t.Helper()
-	n := &node{cluster: c, name: name, dir: filepath.Join(c.dir, name), bin: c.bin}
-	n.data, n.config, n.logFile = filepath.Join(n.dir, "data"), filepath.Join(n.dir, "musterd.yaml"), filepath.Join(n.dir, "musterd.log")
-	for _, a := range []*string{&n.clientAddr, &n.tlsAddr, &n.httpsAddr, &n.clusterAddr} {
-		if *a = freeport.Address(t); c.host != "" {
-			*a = c.host + (*a)[strings.LastIndex(*a, ":"):]
-		}
+	addresses := localcluster.NewAddresses(func(int) string { return c.freeAddress(t) })
+	n := &node{Node: c.Add(name, addresses), cluster: c, bin: c.bin}
+	n.name, n.dir, n.data, n.Attr = n.Name, n.Dir(), n.Data, dieWithTest
+	c.nodes = append(c.nodes, n)
+
+	advertise := ""
+	if c.front != nil {
+		advertise = c.front(n)
 	}
-	if err := os.MkdirAll(n.data, 0o700); err != nil {
-		t.Fatal(err)
+	if level := os.Getenv("CHAOS_LOG"); level != "" {
+		sections = append(sections, "log:\n  level: "+level+"\n")
 	}
 	cert, key, err := c.ca.Issue(time.Now(), domain, name)
-	if err == nil {
-		err = certs.WriteFiles(filepath.Join(n.dir, "cert.pem"), filepath.Join(n.dir, "key.pem"), cert, key)
-	}
-	if err != nil {
+	if err := cmp.Or(err, n.Configure(advertise, strings.Join(sections, "")), n.WriteCertificate(cert, key)); err != nil {
 		t.Fatal(err)
 	}
-	conf := fmt.Sprintf("data: data\nname: %s\ncluster:\n  listen: %s\nclient:\n  listen: %s\n  tls_listen: %s\nhttps:\n  listen: %s\ncertificates:\n  cert: cert.pem\n  key: key.pem\n",
-		name, n.clusterAddr, n.clientAddr, n.tlsAddr, n.httpsAddr)
-	if level := os.Getenv("CHAOS_LOG"); level != "" {
-		conf += "log:\n  level: " + level + "\n"
-	}
-	if c.front != nil {
-		conf = strings.Replace(conf, "cluster:\n", "cluster:\n  advertise: "+c.front(n)+"\n", 1)
-	}
-	if err := os.WriteFile(n.config, []byte(conf), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	n.admin = adminapi.NewClient(n.data)
-	c.nodes = append(c.nodes, n)
 	return n
 }
 
@@ -238,7 +211,7 @@ func (c *testCluster) lay(t *testing.T, name string) *node {
 func (n *node) join(via *node, flags ...string) {
 	n.cluster.t.Helper()
 	token := strings.TrimSpace(via.mustMuster("node", "token"))
-	out, errs, status := n.musterIn(token+"\n", append([]string{"node", "join", via.clusterAddr, "--token-file", "-"}, flags...)...)
+	out, errs, status := n.musterIn(token+"\n", append([]string{"node", "join", via.Addresses.Cluster, "--token-file", "-"}, flags...)...)
 	if status != 0 {
 		n.cluster.t.Fatalf("%s joins: %s%s", n.name, out, errs)
 	}
@@ -252,8 +225,7 @@ func (n *node) muster(args ...string) (out, errs string, status int) {
 func (n *node) musterIn(input string, args ...string) (out, errs string, status int) {
 	ctx, cancel := context.WithTimeout(context.Background(), commandTime)
 	defer cancel()
-	cmd := exec.CommandContext(ctx, filepath.Join(n.bin, "muster"), append([]string{"--config", n.config}, args...)...)
-	cmd.Env = append(os.Environ(), n.env...)
+	cmd := n.Muster(ctx, n.bin, args...)
 	var o, e bytes.Buffer
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = strings.NewReader(input), &o, &e
 	err := cmd.Run()
@@ -281,34 +253,12 @@ func (n *node) mustMuster(args ...string) string {
 // start runs the node's process.
 func (n *node) start() {
 	n.cluster.t.Helper()
-	log, err := os.OpenFile(n.logFile, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
-	if err != nil {
-		n.cluster.t.Fatal(err)
-	}
-	defer log.Close()
-	begins, err := log.Stat()
-	if err != nil {
-		n.cluster.t.Fatal(err)
-	}
-	command := append(slices.Clone(n.wrap), filepath.Join(n.bin, "musterd"), "--config", n.config)
-	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Env = append(os.Environ(), n.env...)
-	cmd.Stdout, cmd.Stderr = log, log
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	if err := cmd.Start(); err != nil {
-		n.cluster.t.Fatal(err)
-	}
-	p := &process{node: n.name, logged: begins.Size(), cmd: cmd, exited: make(chan struct{})}
-	go func() { _ = cmd.Wait(); close(p.exited) }()
-	n.process = p
-	n.cluster.mu.Lock()
-	defer n.cluster.mu.Unlock()
-	n.cluster.procs = append(n.cluster.procs, p)
+	n.cluster.check(n.Start(append(slices.Clone(n.wrap), filepath.Join(n.bin, "musterd"))...))
 }
 
 func (n *node) signal(s syscall.Signal) {
 	n.cluster.t.Helper()
-	if err := n.cmd.Process.Signal(s); err != nil {
+	if err := n.Process.Signal(s); err != nil {
 		n.cluster.t.Fatalf("%s: %v: %v", n.name, s, err)
 	}
 }
@@ -317,37 +267,28 @@ func (n *node) signal(s syscall.Signal) {
 func (n *node) kill() {
 	n.cluster.t.Helper()
 	n.signal(syscall.SIGKILL)
-	<-n.exited
+	<-n.Process.Exited
 }
 
 // stop asks the process to end, and waits until it has.
 func (n *node) stop() {
 	n.cluster.t.Helper()
-	n.signal(syscall.SIGTERM)
-	select {
-	case <-n.exited:
-		if status := n.cmd.ProcessState.ExitCode(); status != 0 {
-			n.cluster.t.Errorf("%s ended with status %d", n.name, status)
-		}
-	case <-time.After(stopTime):
-		n.cluster.t.Errorf("%s did not stop within %v", n.name, stopTime)
-		n.kill()
+	if !n.running() {
+		n.cluster.t.Fatalf("%s has ended before it was stopped:\n%s", n.name, n.lastWords())
+	}
+
+	err := n.Stop()
+	<-n.Process.Exited
+	if state := n.Process.State(); err != nil || !state.Success() {
+		n.cluster.t.Errorf("%s ended with %v: %v", n.name, state, err)
 	}
 }
 
-// running reports whether the process has not ended.
-func (n *node) running() bool {
-	select {
-	case <-n.exited:
-		return false
-	default:
-		return true
-	}
-}
+func (n *node) running() bool { return n.Running() }
 
 // get fetches a page of the HTTPS listener.
 func (n *node) get(path string) (status int, body []byte, err error) {
-	resp, err := n.cluster.web.Get("https://" + n.httpsAddr + path)
+	resp, err := n.cluster.web.Get("https://" + n.Addresses.HTTPS + path)
 	if err != nil {
 		return 0, nil, err
 	}
@@ -376,17 +317,18 @@ func (n *node) ready() (ok bool, status int, reason string) {
 func (n *node) awaitReady(limit time.Duration) {
 	n.cluster.t.Helper()
 	reason := ""
-	if !eventually(limit, 20*time.Millisecond, func() (ok bool) { ok, _, reason = n.ready(); return ok || !n.running() }) {
-		n.cluster.t.Fatalf("%s is not ready after %v: %s\n%s", n.name, limit, reason, n.lastWords())
-	}
-	if !n.running() {
-		n.cluster.t.Fatalf("%s has ended:\n%s", n.name, n.lastWords())
+	err := n.Await(context.Background(), limit, "is not ready", func(context.Context) (ok bool) {
+		ok, _, reason = n.ready()
+		return ok && n.running()
+	})
+	if err != nil {
+		n.cluster.t.Fatalf("%v: %s\n%s", err, reason, n.lastWords())
 	}
 }
 
 // lastWords is the end of the node's log.
 func (n *node) lastWords() string {
-	b, err := os.ReadFile(n.logFile)
+	b, err := os.ReadFile(n.Log)
 	if err != nil {
 		return err.Error()
 	}
@@ -397,7 +339,7 @@ func (n *node) lastWords() string {
 func (n *node) call(limit time.Duration, method, path string, in, out any) error {
 	ctx, cancel := context.WithTimeout(context.Background(), limit)
 	defer cancel()
-	return n.admin.Call(ctx, method, path, in, out)
+	return n.Admin.Call(ctx, method, path, in, out)
 }
 
 // must is call that may not fail.
@@ -412,6 +354,27 @@ func (n *node) must(method, path string, in, out any) {
 func (n *node) set(name, value string) {
 	n.cluster.t.Helper()
 	n.must(http.MethodPut, "/settings/"+name, adminapi.SettingChange{Value: value}, nil)
+}
+
+// createUsers creates accounts.
+func (n *node) createUsers(users ...target.User) error {
+	var all []adminapi.NewUser
+	for _, u := range users {
+		all = append(all, adminapi.NewUser{JID: u.JID(), Password: string(u.Password)})
+	}
+
+	ctx, cancel := context.WithTimeout(context.Background(), commandTime*time.Duration(1+len(all)/adminapi.MaxBatch))
+	defer cancel()
+	return n.CreateUsers(ctx, all)
+}
+
+// numberedUsers returns accounts whose names follow a format such as "p%02d".
+func numberedUsers(format string, count int) (users []target.User) {
+	for i := range count {
+		local := fmt.Sprintf(format, i)
+		users = append(users, target.User{Local: local, Domain: domain, Password: target.Secret("secret-" + local[1:])})
+	}
+	return users
 }
 
 // setting returns a setting's value as this node has it.

@@ -14,12 +14,12 @@ import (
 	"path/filepath"
 	"regexp"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
 
+	"muster/cmd/internal/localcluster"
 	"muster/internal/testutil/cutproxy"
 	"muster/internal/testutil/freeport"
 )
@@ -35,14 +35,12 @@ type destination struct {
 // serve runs a server of testdata/destinations.sh until the test ends, and returns its address.
 func (g *growth) serve(kind, dir string) string {
 	address := freeport.Address(g.t)
-	output, err := os.Create(filepath.Join(g.dir, kind+".log"))
+	cmd, log := exec.Command("../../../testdata/destinations.sh", kind, dir, address), filepath.Join(g.Dir, kind+".log")
+	cmd.SysProcAttr = dieWithTest
+	server, err := new(localcluster.Group).Start(kind, cmd, log)
 	g.check(err)
-	defer output.Close()
-	cmd := exec.Command("../../../testdata/destinations.sh", kind, dir, address)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = output, output, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	g.check(cmd.Start())
-	g.t.Cleanup(func() { _, _ = cmd.Process.Kill(), cmd.Wait() })
-	g.await("the server; see "+output.Name(), meterStep, func() bool {
+	g.t.Cleanup(func() { server.End(os.Kill) })
+	g.await("the server; see "+log, meterStep, func() bool {
 		c, err := net.Dial("tcp", address)
 		return err == nil && c.Close() == nil
 	})
@@ -104,13 +102,13 @@ func (g *growth) opensshDestination(n *node) destination {
 	g.check(err)
 	g.file("authorized_keys", regexp.MustCompile(`ssh-ed25519 \S+`).FindString(n.mustMuster("file", "key"))+"\n")
 	g.check(os.Mkdir(g.backups, 0o700))
-	proxy := cutproxy.New(g.t, g.serve("sftp", g.dir))
-	hostKey, err := os.ReadFile(filepath.Join(g.dir, "host.pub"))
+	proxy := cutproxy.New(g.t, g.serve("sftp", g.Dir))
+	hostKey, err := os.ReadFile(filepath.Join(g.Dir, "host.pub"))
 	g.check(err)
 	n.set("backup.sftp_host_key", string(hostKey))
-	flags := []string{"--sftp-host-key", string(hostKey), "--sftp-identity", filepath.Join(g.dir, "client")}
+	flags := []string{"--sftp-host-key", string(hostKey), "--sftp-identity", filepath.Join(g.Dir, "client")}
 	return destination{proxy, "sftp://" + me.Username + "@" + proxy.Address + g.backups, flags, func() {
-		requests, err := os.ReadFile(filepath.Join(g.dir, "requests"))
+		requests, err := os.ReadFile(filepath.Join(g.Dir, "requests"))
 		g.check(err)
 		renames := regexp.MustCompile(`rename old (".*?")`).FindAllSubmatchIndex(requests, -1)
 		if len(renames) == 0 {
@@ -126,7 +124,7 @@ func (g *growth) opensshDestination(n *node) destination {
 
 // file writes a file into the cluster's directory and returns its path.
 func (g *growth) file(name, content string) string {
-	name = filepath.Join(g.dir, name)
+	name = filepath.Join(g.Dir, name)
 	g.check(os.WriteFile(name, []byte(content), 0o600))
 	return name
 }

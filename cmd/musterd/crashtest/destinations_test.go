@@ -4,7 +4,6 @@ package crashtest
 
 import (
 	"encoding/json"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"testing"
@@ -24,7 +23,7 @@ func TestDestinations(t *testing.T) {
 	for name, start := range map[string]func(*growth, *node) destination{"MinIO": (*growth).minioDestination, "OpenSSH": (*growth).opensshDestination} {
 		t.Run(name, func(t *testing.T) {
 			g := &growth{testCluster: newFolder(t), bytes: destinationArchive}
-			g.backups = filepath.Join(g.dir, "backups")
+			g.backups = filepath.Join(g.Dir, "backups")
 			g.prepare("one")
 			r := remoteBackups{g, start(g, g.nodes[0]), g.nodes[0]}
 			r.flags = append(r.flags, "-q", "--passphrase-file", g.file("passphrase", growthPassphrase))
@@ -65,7 +64,7 @@ func (r remoteBackups) run() {
 
 	heir := r.lay(r.t, "resumed")
 	restore := append([]string{"restore", r.url + "/" + deduplicated, "--until", "latest"}, r.flags...)
-	killed := exec.CommandContext(r.t.Context(), filepath.Join(heir.bin, "muster"), append([]string{"--config", heir.config}, restore...)...)
+	killed := heir.Muster(r.t.Context(), heir.bin, restore...)
 	r.interrupt(func() { r.check(killed.Start()) }, func() { _, _ = killed.Process.Kill(), killed.Wait() })
 	r.resumes("the restore", r.transferred, func() { heir.mustMuster(restore...) })
 	r.serves(heir, "<before/>", last)
@@ -74,7 +73,7 @@ func (r remoteBackups) run() {
 	r.withCuts("a single-file restore", func() { heir.mustMuster(append([]string{"restore", r.url + "/" + single}, r.flags...)...) })
 	r.serves(heir, "", oldestID)
 
-	heir, exported := r.lay(r.t, "exported"), filepath.Join(r.dir, "exported.mbk")
+	heir, exported := r.lay(r.t, "exported"), filepath.Join(r.Dir, "exported.mbk")
 	r.withCuts("an export", func() {
 		heir.mustMuster(append([]string{"backup", "export", r.url + "/" + deduplicated, exported}, r.flags...)...)
 	})

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/anishathalye/porcupine"
+
+	"muster/cmd/internal/localcluster"
 )
 
 // What a fault may cost: a new leader, watchers that know who is gone, and changes that go through again, each within its limit.
@@ -294,7 +296,7 @@ func (o *ordeal) restartAll() {
 		o.t.Errorf("muster services does not show what waits:\n%s", out)
 	}
 	o.gates = append(o.gates, reason)
-	refusedAtOnce(o.t, alone.clientAddr)
+	refusedAtOnce(o.t, alone.Addresses.Client)
 	if _, err := change(alone, registers[0], o.load.journal.value()); err == nil {
 		o.t.Error("a node without a majority confirmed a change")
 	}
@@ -349,7 +351,7 @@ func (o *ordeal) roll() {
 				o.t.Errorf("no new leader %v after %s was asked to stop", leaderLimit, n.name)
 			}
 		}
-		right, problems := o.awaitPresence([]*node{n}, at, stopTime, false)
+		right, problems := o.awaitPresence([]*node{n}, at, localcluster.StopTime, false)
 		if len(problems) > 0 {
 			o.t.Errorf("presence without %s is not right: %v", n.name, first(problems))
 		}

@@ -24,44 +24,30 @@ type stage struct {
 func newStage(t *testing.T, c *testCluster, count int) *stage {
 	t.Helper()
 	s := &stage{testCluster: c}
-	var users []adminapi.NewUser
-	for i := range count {
-		users = append(users, adminapi.NewUser{JID: fmt.Sprintf("p%02d@%s", i, domain), Password: fmt.Sprintf("secret-%02d", i)})
-	}
-	var outcomes []adminapi.Outcome
-	c.nodes[0].must(http.MethodPost, "/users", users, &outcomes)
-	mustSucceed(t, outcomes)
+	users := numberedUsers("p%02d", count)
+	c.check(c.nodes[0].createUsers(users...))
 	var pairs []adminapi.Pair
 	for i := range count {
 		for j := range i {
-			pairs = append(pairs, adminapi.Pair{User: users[i].JID, Contact: users[j].JID})
+			pairs = append(pairs, adminapi.Pair{User: users[i].JID(), Contact: users[j].JID()})
 		}
 	}
-	c.nodes[0].must(http.MethodPost, "/contacts", pairs, &outcomes)
-	mustSucceed(t, outcomes)
+	c.check(c.nodes[0].AddContacts(t.Context(), pairs))
+
 	atHome := map[string]int{}
-	for i, u := range users {
+	for _, u := range users {
 		var shown adminapi.User
-		c.nodes[0].must(http.MethodGet, "/users/"+u.JID, nil, &shown)
+		c.nodes[0].must(http.MethodGet, "/users/"+u.JID(), nil, &shown)
 		home := slices.IndexFunc(c.nodes, func(n *node) bool { return n.name == shown.Home })
 		if home < 0 {
-			t.Fatalf("%s has the home %q", u.JID, shown.Home)
+			t.Fatalf("%s has the home %q", u.JID(), shown.Home)
 		}
-		p := newPerson(fmt.Sprintf("p%02d", i), u.Password, c.nodes[(home+atHome[shown.Home])%len(c.nodes)])
+		p := newPerson(u.Local, string(u.Password), c.nodes[(home+atHome[shown.Home])%len(c.nodes)])
 		p.home = shown.Home
 		atHome[shown.Home]++
 		s.people = append(s.people, p)
 	}
 	return s
-}
-
-func mustSucceed(t *testing.T, outcomes []adminapi.Outcome) {
-	t.Helper()
-	for _, o := range outcomes {
-		if o.Code != "" {
-			t.Fatalf("%s: %s %s", o.Subject, o.Code, o.Text)
-		}
-	}
 }
 
 // enter logs everybody in.

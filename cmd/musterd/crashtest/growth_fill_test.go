@@ -35,7 +35,7 @@ const (
 // fill applies messages to a new store with the message log's state machine, and installs it on the stopped nodes as
 // a restore would. Their SSTables are hard links to the same files. It returns the number of messages.
 func (g *growth) fill() (messages int) {
-	dir := filepath.Join(g.dir, "fill")
+	dir := filepath.Join(g.Dir, "fill")
 	defer os.RemoveAll(dir)
 	g.check(os.Mkdir(dir, 0o700))
 	db, err := store.Open(filepath.Join(dir, "state"), store.Options{})

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"io/fs"
 	"os"
-	"slices"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
 
 	"muster/cmd/musterbench/proc"
+	"muster/cmd/musterbench/testbed"
 )
 
 const meterStep = 100 * time.Millisecond
@@ -33,17 +33,17 @@ func (c *testCluster) measure(operation func()) (spent cost) {
 	defer cancel()
 	sampler.Go(func() {
 		for i := 0; ctx.Err() == nil; i++ {
-			for _, p := range c.processes() {
-				if !p.ended() {
-					spent.peakRSS = max(spent.peakRSS, proc.Resident(p.cmd.Process.Pid))
+			for _, p := range c.Processes() {
+				if p.Running() {
+					spent.peakRSS = max(spent.peakRSS, proc.Resident(p.PID))
 				}
 			}
 			if i%20 == 0 {
-				spent.peakDisk = max(spent.peakDisk, treeBytes(c.dir))
+				spent.peakDisk = max(spent.peakDisk, treeBytes(c.Dir))
 			}
 			time.Sleep(meterStep)
 		}
-		spent.peakDisk = max(spent.peakDisk, treeBytes(c.dir))
+		spent.peakDisk = max(spent.peakDisk, treeBytes(c.Dir))
 	})
 	cpuBefore, writtenBefore := c.consumed()
 	begun := time.Now()
@@ -54,33 +54,22 @@ func (c *testCluster) measure(operation func()) (spent cost) {
 	return
 }
 
-func (c *testCluster) processes() []*process {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return slices.Clone(c.procs)
-}
-
-func (p *process) ended() bool { return !(&node{process: p}).running() }
-
 // consumed returns the CPU time and storage writes of all processes so far, including those that have ended.
 func (c *testCluster) consumed() (cpu time.Duration, written int64) {
-	for _, p := range c.processes() {
-		if p.ended() {
-			s := p.cmd.ProcessState
-			cpu, written = cpu+s.UserTime()+s.SystemTime(), written+512*s.SysUsage().(*syscall.Rusage).Oublock
+	for _, p := range c.Processes() {
+		cpu += testbed.CPU(p)
+		if state := p.State(); state != nil {
+			written += 512 * state.SysUsage().(*syscall.Rusage).Oublock
 			continue
 		}
-		used, err := proc.New("/proc", p.cmd.Process.Pid).CPU()
+
 		var bytes int64
-		if err == nil {
-			counters, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.cmd.Process.Pid))
-			_, rest, _ := strings.Cut(string(counters), "\nwrite_bytes:")
-			_, err = fmt.Sscan(rest, &bytes)
+		counters, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID)) // Sscan fails too
+		_, rest, _ := strings.Cut(string(counters), "\nwrite_bytes:")
+		if _, err := fmt.Sscan(rest, &bytes); err != nil {
+			c.t.Fatalf("reading /proc of %s: %v", p.Name, err)
 		}
-		if err != nil {
-			c.t.Fatalf("reading /proc of %s: %v", p.node, err)
-		}
-		cpu, written = cpu+used, written+bytes
+		written += bytes
 	}
 	return cpu, written
 }

@@ -3,15 +3,12 @@
 package crashtest
 
 import (
-	"bytes"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 )
@@ -53,7 +50,7 @@ func TestGrowth(t *testing.T) {
 		}
 		t.Run(size+"GB", func(t *testing.T) {
 			g := &growth{testCluster: newFolder(t), bytes: int64(gb * 1e9), report: report}
-			g.host, g.backups = growthHost, filepath.Join(g.dir, "backups")
+			g.host, g.backups = growthHost, filepath.Join(g.Dir, "backups")
 			defer os.RemoveAll(g.backups)
 			defer g.destroy() // a failed run keeps only the log files
 			g.run()
@@ -101,7 +98,7 @@ func (g *growth) prepare(nodes ...string) {
 	g.end()
 	begun := time.Now()
 	g.messages = g.fill()
-	fmt.Printf("filled %s with %d messages in %.0f s\n", megabytes(treeBytes(g.dir)), g.messages, time.Since(begun).Seconds())
+	fmt.Printf("filled %s with %d messages in %.0f s\n", megabytes(treeBytes(g.Dir)), g.messages, time.Since(begun).Seconds())
 	for _, n := range g.nodes {
 		n.start()
 	}
@@ -191,18 +188,15 @@ func (g *growth) destroy() {
 
 func (g *growth) restore(n *node) {
 	key := g.file("passphrase", growthPassphrase)
-	var out bytes.Buffer
-	cmd := exec.Command(filepath.Join(n.bin, "muster"), "--config", n.config, "restore", "-q", g.backups, "--passphrase-file", key)
-	cmd.Stdout, cmd.Stderr, cmd.SysProcAttr = &out, &out, &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
-	g.check(cmd.Start())
-	p := &process{node: n.name, cmd: cmd, exited: make(chan struct{})}
-	g.mu.Lock()
-	g.procs = append(g.procs, p) // for measure
-	g.mu.Unlock()
-	err := cmd.Wait()
-	if close(p.exited); err != nil {
-		g.t.Fatalf("muster restore: %v\n%s", err, &out)
+	cmd := n.Muster(g.t.Context(), n.bin, "restore", "-q", g.backups, "--passphrase-file", key)
+	cmd.SysProcAttr = dieWithTest
+	p, err := g.Start(n.name, cmd, n.Log) // as one of the cluster's processes, which measure counts
+	g.check(err)
+	<-p.Exited
+	if !p.State().Success() {
+		g.t.Fatalf("muster restore: %v\n%s", p.State(), n.lastWords())
 	}
+
 	n.start()
 	n.awaitReady(g.timeout())
 }
@@ -259,11 +253,4 @@ func (g *growth) await(what string, step time.Duration, done func() bool) {
 func (g *growth) awaitMetrics(what string, done func(metrics) bool) {
 	g.t.Helper()
 	g.await(what, time.Second, func() bool { m, err := g.nodes[0].metrics(); return err == nil && done(m) })
-}
-
-func (g *growth) check(err error) {
-	if err != nil {
-		g.t.Helper()
-		g.t.Fatal(err)
-	}
 }

@@ -113,11 +113,11 @@ var home = net.IPv4(127, 0, 0, 1)
 
 // session logs a user in at the victim from an address.
 func (s *siege) session(user target.User, resource string, from net.IP) (*client.Conn, error) {
-	conf, err := client.TLSConfig(s.caFile, domain, client.Direct, false)
+	conf, err := client.TLSConfig(s.CA, domain, client.Direct, false)
 	if err != nil {
 		return nil, err
 	}
-	return client.Login(context.Background(), client.Options{Address: s.victim.tlsAddr, Transport: client.Direct, TLS: conf,
+	return client.Login(context.Background(), client.Options{Address: s.victim.Addresses.ClientTLS, Transport: client.Direct, TLS: conf,
 		Mechanism: "SCRAM-SHA-1", Resource: resource, Source: from, Timeout: loginTime}, user)
 }
 
@@ -151,7 +151,7 @@ func beforeLogin(text string) func(*siege) string {
 
 // plainly sends text to the STARTTLS port as the first thing.
 func plainly(text string) func(*siege) string {
-	return func(s *siege) string { return assault(s.dial(s.victim.clientAddr, home), text) }
+	return func(s *siege) string { return assault(s.dial(s.victim.Addresses.Client, home), text) }
 }
 
 // assaultTime is how long the server may take to end an assault.
@@ -204,11 +204,11 @@ func (s *siege) dial(address string, from net.IP) net.Conn {
 // secured connects to the direct TLS port.
 func (s *siege) secured() net.Conn {
 	s.t.Helper()
-	conf, err := client.TLSConfig(s.caFile, domain, client.Direct, false)
+	conf, err := client.TLSConfig(s.CA, domain, client.Direct, false)
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	c := tls.Client(s.dial(s.victim.tlsAddr, home), conf)
+	c := tls.Client(s.dial(s.victim.Addresses.ClientTLS, home), conf)
 	_ = c.SetDeadline(time.Now().Add(assaultTime))
 	if err := c.Handshake(); err != nil {
 		s.t.Fatal(err)

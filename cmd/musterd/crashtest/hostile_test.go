@@ -20,7 +20,6 @@ import (
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
-	"muster/edges/http/adminapi"
 )
 
 // attacks are in the order of docs/threats.md, S1 to S15.
@@ -88,11 +87,8 @@ func TestHostile(t *testing.T) {
 // often than usual, so that what it really holds shows soon.
 func (s *siege) prepare() {
 	s.eve = target.User{Local: "eve", Domain: domain, Password: "eve's secret"}
-	var outcomes []adminapi.Outcome
 	s.mallory = target.User{Local: "mallory", Domain: domain, Password: "mallory's secret"}
-	s.victim.must(http.MethodPost, "/users", []adminapi.NewUser{{JID: s.eve.JID(), Password: string(s.eve.Password)},
-		{JID: s.mallory.JID(), Password: string(s.mallory.Password)}}, &outcomes)
-	mustSucceed(s.t, outcomes)
+	s.check(s.victim.createUsers(s.eve, s.mallory))
 	for name, value := range map[string]string{
 		"c2s.connection_rate_per_address": "100000", "c2s.byte_rate": "1000000000", "c2s.byte_burst": "1000000000",
 		"c2s.stanza_rate": "1000000", "c2s.stanza_burst": "1000000", "roster.max_contacts": "1000",
@@ -100,7 +96,7 @@ func (s *siege) prepare() {
 		s.victim.set(name, value)
 	}
 	s.victim.stop()
-	s.victim.env = []string{"GOGC=25"}
+	s.victim.Env = []string{"GOGC=25"}
 	s.victim.start()
 	s.victim.awaitReady(readyTime)
 }
@@ -248,7 +244,7 @@ func manyResources(s *siege) string {
 // abandoned connects and goes away at once, in all stages before the login.
 func abandoned(s *siege) string {
 	got := crowd(1400, 40, func(i int) string {
-		c := s.dial([]string{s.victim.clientAddr, s.victim.tlsAddr}[i%2], net.IPv4(127, 0, 1, byte(1+i%200)))
+		c := s.dial([]string{s.victim.Addresses.Client, s.victim.Addresses.ClientTLS}[i%2], net.IPv4(127, 0, 1, byte(1+i%200)))
 		_ = c.SetDeadline(time.Now().Add(assaultTime))
 		_, _ = io.WriteString(c, []string{"", openStream, openStream[:40], "\x16\x03\x01\x02\x00\x01"}[i%4])
 		c.Close()
@@ -270,7 +266,7 @@ func halfOpen(s *siege) string {
 		}
 	}()
 	for range 100 {
-		c := s.dial(s.victim.clientAddr, from)
+		c := s.dial(s.victim.Addresses.Client, from)
 		held = append(held, c)
 		_, _ = io.WriteString(c, openStream)
 		_ = c.SetReadDeadline(time.Now().Add(5 * time.Second))
@@ -278,12 +274,12 @@ func halfOpen(s *siege) string {
 			return fmt.Sprintf("connection %d: %v", len(held), err)
 		}
 	}
-	return "100 held, the next " + assault(s.dial(s.victim.clientAddr, from), openStream)
+	return "100 held, the next " + assault(s.dial(s.victim.Addresses.Client, from), openStream)
 }
 
 // garbage sends noise to every port; each connection is to be closed, whatever is said.
 func garbage(s *siege) string {
-	ports := []string{s.victim.clientAddr, s.victim.tlsAddr, s.victim.clusterAddr, s.victim.httpsAddr}
+	ports := []string{s.victim.Addresses.Client, s.victim.Addresses.ClientTLS, s.victim.Addresses.Cluster, s.victim.Addresses.HTTPS}
 	got := crowd(200, 25, func(i int) string {
 		noise := make([]byte, 16<<10)
 		random := rand.New(rand.NewPCG(uint64(i), 1))
@@ -303,7 +299,7 @@ func garbage(s *siege) string {
 }
 
 func largeHead(s *siege) string {
-	req, err := http.NewRequest(http.MethodGet, "https://"+s.victim.httpsAddr+"/health/live", nil)
+	req, err := http.NewRequest(http.MethodGet, "https://"+s.victim.Addresses.HTTPS+"/health/live", nil)
 	if err != nil {
 		return err.Error()
 	}
@@ -318,7 +314,7 @@ func largeHead(s *siege) string {
 
 // noCertificate knocks at the cluster port as a member without a certificate.
 func noCertificate(s *siege) string {
-	c := tls.Client(s.dial(s.victim.clusterAddr, home), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"muster/1"}, MinVersion: tls.VersionTLS13})
+	c := tls.Client(s.dial(s.victim.Addresses.Cluster, home), &tls.Config{InsecureSkipVerify: true, NextProtos: []string{"muster/1"}, MinVersion: tls.VersionTLS13})
 	defer c.Close()
 	_ = c.SetDeadline(time.Now().Add(assaultTime))
 	if err := c.Handshake(); err != nil {
@@ -456,7 +452,7 @@ func (s *siege) startDrips() (wait func() string) {
 	}
 	results := make(chan string, 2)
 	begun := time.Now()
-	go func() { results <- drip(s.dial(s.victim.clientAddr, home), openStream) }()
+	go func() { results <- drip(s.dial(s.victim.Addresses.Client, home), openStream) }()
 	go func() {
 		c := s.secured()
 		_ = c.SetDeadline(time.Time{})

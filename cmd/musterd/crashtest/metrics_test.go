@@ -5,10 +5,11 @@ package crashtest
 import (
 	"bytes"
 	"fmt"
-	"os"
 	"strconv"
 	"strings"
 	"time"
+
+	"muster/cmd/musterbench/proc"
 )
 
 // metrics are the values of a node's /metrics page, by name with labels.
@@ -65,18 +66,5 @@ func (c *testCluster) mustLeader() (who *node, term float64) {
 // resident is the process's resident memory of its own, in bytes. Pages of
 // mapped files, such as the log's, belong to the system, which takes them back when it needs them.
 func (n *node) resident() int64 {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", n.cmd.Process.Pid))
-	if err != nil {
-		return 0
-	}
-	for line := range strings.Lines(string(b)) {
-		if rest, ok := strings.CutPrefix(line, "RssAnon:"); ok {
-			kib, err := strconv.ParseInt(strings.Fields(rest)[0], 10, 64)
-			if err != nil {
-				return 0
-			}
-			return kib << 10
-		}
-	}
-	return 0
+	return proc.Anonymous(n.PID)
 }

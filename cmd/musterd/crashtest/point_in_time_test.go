@@ -24,7 +24,7 @@ import (
 func TestPointInTimeRestore(t *testing.T) {
 	c := newCluster(t, "one", "two", "three")
 	s := newStage(t, c, 4)
-	shared, key := filepath.Join(c.dir, "backups"), filepath.Join(c.dir, "passphrase")
+	shared, key := filepath.Join(c.Dir, "backups"), filepath.Join(c.Dir, "passphrase")
 	if err := os.WriteFile(key, []byte(passphrase+"\n"), 0o600); err != nil {
 		t.Fatal(err)
 	}

@@ -110,7 +110,7 @@ func (s *healthySite) connectLDAP() {
 	d := slapd.Directory{Suffix: "dc=example,dc=test", People: []slapd.Person{{UserID: "lea", Name: "Lea Lang", Last: "Lang", Mail: "lea@" + domain}},
 		Teams: map[string][]string{"team-sales": {"lea"}}}
 	ctx, stop := context.WithCancel(context.Background())
-	server, err := slapd.Start(ctx, filepath.Join(s.dir, "ldap"), freeport.Address(s.t), s.ca, d)
+	server, err := slapd.Start(ctx, filepath.Join(s.Dir, "ldap"), freeport.Address(s.t), s.ca, d)
 	if err != nil {
 		stop()
 		s.t.Fatal(err)
@@ -132,7 +132,7 @@ func (s *healthySite) connectLDAP() {
 }
 
 func (s *healthySite) scheduleBackups() {
-	folder := filepath.Join(s.dir, "backups")
+	folder := filepath.Join(s.Dir, "backups")
 	if err := os.Mkdir(folder, 0o700); err != nil {
 		s.t.Fatal(err)
 	}
@@ -165,7 +165,7 @@ func (s *healthySite) roll(binaries string) {
 }
 
 func (s *healthySite) installCertificate() {
-	certFile, keyFile := filepath.Join(s.dir, "renewed.pem"), filepath.Join(s.dir, "renewed.key")
+	certFile, keyFile := filepath.Join(s.Dir, "renewed.pem"), filepath.Join(s.Dir, "renewed.key")
 	cert, key, err := s.ca.Issue(time.Now(), domain, "one", "two", "three")
 	if err == nil {
 		err = certs.WriteFiles(certFile, keyFile, cert, key)
@@ -173,7 +173,7 @@ func (s *healthySite) installCertificate() {
 	if err != nil {
 		s.t.Fatal(err)
 	}
-	s.nodes[0].mustMuster("certs", "install", certFile, keyFile, "--chain", s.caFile)
+	s.nodes[0].mustMuster("certs", "install", certFile, keyFile, "--chain", s.CA)
 }
 
 func (s *healthySite) awaitNightlyBackup() {

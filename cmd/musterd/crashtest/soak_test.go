@@ -6,14 +6,12 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"testing"
 	"time"
 
 	"muster/cmd/musterbench/ledger"
-	"muster/internal/testutil/freeport"
 	"muster/internal/testutil/trend"
 )
 
@@ -105,15 +103,9 @@ func newSoak(t *testing.T) *soak {
 	s.host, remote.host = soakHost, soakHost
 	s2s := map[*node]string{}
 	add := func(c *testCluster, name, imDomain string) *node {
-		n := c.lay(t, name)
-		s.sip[n], s2s[n] = soakAddress(t), soakAddress(t)
-		conf, err := os.ReadFile(n.config)
-		if err == nil {
-			err = os.WriteFile(n.config, fmt.Appendf(conf, "sip:\n  listen: %s\nserver:\n  listen: %s\n", s.sip[n], s2s[n]), 0o600)
-		}
-		if err != nil {
-			t.Fatal(err)
-		}
+		sipAddress, s2sAddress := c.freeAddress(t), c.freeAddress(t)
+		n := c.lay(t, name, fmt.Sprintf("sip:\n  listen: %s\nserver:\n  listen: %s\n", sipAddress, s2sAddress))
+		s.sip[n], s2s[n] = sipAddress, s2sAddress
 		if n == c.nodes[0] {
 			n.mustMuster("cluster", "init", "--domain", imDomain)
 		} else {
@@ -129,7 +121,7 @@ func newSoak(t *testing.T) *soak {
 	s.partner = add(remote, partnerDomain, partnerDomain) // the node's name is in its certificate
 	s.awaitVoters()
 	federate := func(n, peer *node, peerDomain string) {
-		n.set("federation.dns", soakAddress(t)) // no query leaves the host
+		n.set("federation.dns", s.freeAddress(t)) // no query leaves the host
 		n.set("federation.hosts", peerDomain+"="+s2s[peer])
 		n.set("federation.authorities", string(peer.cluster.ca.PEM()))
 		n.set("federation.partners", peerDomain)
@@ -142,13 +134,11 @@ func newSoak(t *testing.T) *soak {
 	one.set("c2s.byte_rate", "1048576")
 	one.set("ha.fallback_delay", "10s")
 	one.set("audit.max_notes", "1000")
-	if err := createAccount(s.partner, partnerUser); err != nil {
+	if err := s.partner.createUsers(partnerUser); err != nil {
 		t.Fatal(err)
 	}
 	return s
 }
-
-func soakAddress(t *testing.T) string { return soakHost + freeport.Address(t)[len("127.0.0.1"):] }
 
 // residents creates the users, and returns the clients that stay online: some chat in pairs, the others in MUC rooms.
 func (s *soak) residents(l *ledger.Ledger) ([]*device, []*hall) {

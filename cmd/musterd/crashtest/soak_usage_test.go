@@ -60,7 +60,7 @@ func (h usageHistory) sample(c *testCluster) {
 			c.t.Fatalf("sampling %s: %v\n%s", n.name, err, n.lastWords())
 		}
 		if m["muster_panics_total"] > 0 {
-			c.t.Errorf("%s recovered from a panic; see %s", n.name, n.logFile)
+			c.t.Errorf("%s recovered from a panic; see %s", n.name, n.Log)
 		}
 		if h[n.name] == nil {
 			h[n.name] = map[string][]float64{}
@@ -130,7 +130,7 @@ func diskUsage(n *node) map[string]float64 {
 
 // descriptors counts open files, except live SSTables: those grow with the archive, up to each store's limit.
 func descriptors(n *node) (count float64) {
-	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.cmd.Process.Pid))
+	links, _ := filepath.Glob(fmt.Sprintf("/proc/%d/fd/*", n.PID))
 	for _, link := range links {
 		if file, err := os.Readlink(link); err == nil && !strings.HasSuffix(file, ".sst") {
 			count++
@@ -142,7 +142,7 @@ func descriptors(n *node) (count float64) {
 func saveDiagnostics(n *node, file string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), commandTime)
 	defer cancel()
-	body, _, err := n.admin.Stream(ctx, http.MethodGet, "/diagnosis", nil)
+	body, _, err := n.Admin.Stream(ctx, http.MethodGet, "/diagnosis", nil)
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,6 @@ import (
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
-	"muster/edges/http/adminapi"
 	"muster/internal/sip/pidf"
 )
 
@@ -95,12 +94,12 @@ type visit struct {
 
 // inSession logs in, sends presence, runs fn and logs out. It returns the errors of fn and of the session.
 func inSession(n *node, user target.User, id string, fn func(*visit) error) error {
-	conf, err := client.TLSConfig(n.cluster.caFile, user.Domain, client.Direct, false)
+	conf, err := client.TLSConfig(n.cluster.CA, user.Domain, client.Direct, false)
 	if err != nil {
 		return err
 	}
 	v := &visit{node: n, user: user, id: id,
-		options: client.Options{Address: n.tlsAddr, Transport: client.Direct, TLS: conf, Mechanism: "SCRAM-SHA-256", Resource: id, Timeout: entryTime}}
+		options: client.Options{Address: n.Addresses.ClientTLS, Transport: client.Direct, TLS: conf, Mechanism: "SCRAM-SHA-256", Resource: id, Timeout: entryTime}}
 	if v.conn, err = client.Login(context.Background(), v.options, user); err != nil {
 		return err
 	}
@@ -152,15 +151,6 @@ func randomText(size int) string {
 	return base64.RawStdEncoding.EncodeToString(b)
 }
 
-func createAccount(n *node, u target.User) error {
-	var outcomes []adminapi.Outcome
-	err := n.call(commandTime, http.MethodPost, "/users", []adminapi.NewUser{{JID: u.JID(), Password: string(u.Password)}}, &outcomes)
-	if err == nil && outcomes[0].Code != "" {
-		err = errors.New(outcomes[0].Text)
-	}
-	return err
-}
-
 // resumeAndQuery breaks the connection, resumes the session at the first node and queries the message archive.
 func resumeAndQuery(v *visit) error {
 	id, err := v.conn.Enable()
@@ -168,7 +158,7 @@ func resumeAndQuery(v *visit) error {
 		return err
 	}
 	v.conn.Close()
-	v.options.Address = v.node.cluster.nodes[0].tlsAddr
+	v.options.Address = v.node.cluster.nodes[0].Addresses.ClientTLS
 	conn, err := client.Resume(context.Background(), v.options, v.user, id, 0)
 	if err != nil {
 		return err
@@ -222,7 +212,7 @@ func (s *soak) federatedChat(v *visit) error {
 // churnUser creates a user, who subscribes to a contact, stores a vCard and chats, and deletes that user.
 func churnUser(v *visit) error {
 	one, user := v.node.cluster.nodes[0], target.User{Local: v.id, Domain: domain, Password: "secret-churn"}
-	if err := createAccount(v.node, user); err != nil {
+	if err := v.node.createUsers(user); err != nil {
 		return err
 	}
 	err := inSession(v.node, user, v.id, func(guest *visit) error {
