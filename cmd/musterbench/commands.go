@@ -16,6 +16,23 @@ import (
 	"muster/internal/fault"
 )
 
+// scenarioCommand runs a scenario whose fields are its flags.
+type scenarioCommand[S scenario] struct {
+	targetFlags
+	Scenario S `embed:""`
+}
+
+// Run is called by the command line parser.
+func (c *scenarioCommand[S]) Run(ctx context.Context) error { return c.run(ctx, c.Scenario) }
+
+type pepCommand scenarioCommand[load.Presence]
+
+// Run is called by the command line parser.
+func (c *pepCommand) Run(ctx context.Context) error {
+	c.Scenario.Publish = true
+	return c.run(ctx, c.Scenario)
+}
+
 type loginCommand struct {
 	targetFlags
 	Count    int     `help:"Logins to make." default:"1000"`
@@ -56,102 +73,6 @@ type idleCommand struct {
 // Run is called by the command line parser.
 func (c *idleCommand) Run(ctx context.Context) error {
 	return c.run(ctx, load.Login{Count: c.Sessions, Rate: c.Rate, Roster: c.Roster, Presence: c.Presence, Hold: true, Settle: c.Settle})
-}
-
-type herdCommand struct {
-	targetFlags
-	Sessions int           `help:"Sessions, each of another account." default:"500"`
-	At       string        `help:"Node that has them (default: the first of the cluster file)." placeholder:"NODE"`
-	Break    string        `help:"How they lose their connections: kill -9 of the node's process, clients that drop theirs, or wait for somebody else to do something." enum:"kill,drop,wait" default:"drop"`
-	Anew     bool          `help:"Log in anew, by the flow given, with contacts and presence; without it the clients resume their streams (flow classic or token)."`
-	Probes   int           `help:"Sessions at the other nodes that write to themselves ten times a second: what the herd does to others." default:"10"`
-	Patience time.Duration `help:"Time for all to be back; a client that is not is stuck." default:"60s"`
-}
-
-// Run is called by the command line parser.
-func (c *herdCommand) Run(ctx context.Context) error {
-	return c.run(ctx, load.Herd{Sessions: c.Sessions, At: c.At, Break: load.Break(c.Break), Anew: c.Anew, Probes: c.Probes, Patience: c.Patience})
-}
-
-type chatCommand struct {
-	targetFlags
-	Pairs    int           `help:"Pairs of users." default:"50"`
-	Size     int           `help:"Bytes of a message stanza on the wire." default:"300"`
-	Window   int           `help:"Closed loop: messages under way in each direction." default:"1"`
-	Rate     float64       `help:"Open loop: messages per second over all pairs."`
-	Warmup   time.Duration `help:"Time before measuring starts." default:"2s"`
-	Duration time.Duration `help:"Time measured." default:"10s"`
-	ToFull   bool          `help:"Address full JIDs instead of bare ones."`
-	Live     bool          `help:"Ask the server to keep no copy of the messages (XEP-0334, no-store)."`
-}
-
-// Run is called by the command line parser.
-func (c *chatCommand) Run(ctx context.Context) error {
-	return c.run(ctx, load.Chat{Pairs: c.Pairs, Size: c.Size, Window: c.Window, Rate: c.Rate, Warmup: c.Warmup, Duration: c.Duration, ToFull: c.ToFull, Live: c.Live})
-}
-
-type presenceCommand struct {
-	targetFlags
-	Online   int           `help:"Users online." default:"500"`
-	Ring     int           `help:"Accounts in the ring of contacts; 0 is the users online."`
-	Contacts int           `help:"Mutual contacts of each user." default:"20"`
-	Active   int           `help:"Closed loop: changes under way; 0 is one for each user." default:"50"`
-	Changes  int           `help:"Changes of each user, the first of them not measured; 0 is as many as the time allows. Muster passes on 10 in 10 seconds." default:"8"`
-	Rate     float64       `help:"Open loop: changes per second over all users."`
-	Warmup   time.Duration `help:"Time before measuring starts." default:"2s"`
-	Duration time.Duration `help:"Time measured; with --changes the longest." default:"10s"`
-}
-
-// Run is called by the command line parser.
-func (c *presenceCommand) Run(ctx context.Context) error {
-	return c.run(ctx, load.Presence{Users: c.Online, Ring: c.Ring, Contacts: c.Contacts, Active: c.Active, Changes: c.Changes, Rate: c.Rate, Warmup: c.Warmup, Duration: c.Duration})
-}
-
-type pepCommand struct {
-	targetFlags
-	Online   int           `help:"Users online." default:"500"`
-	Ring     int           `help:"Accounts in the ring of contacts; 0 is the users online."`
-	Contacts int           `help:"Mutual contacts of each user." default:"20"`
-	Active   int           `help:"Closed loop: items under way; 0 is one for each user." default:"50"`
-	Rate     float64       `help:"Open loop: items per second over all users."`
-	Warmup   time.Duration `help:"Time before measuring starts." default:"2s"`
-	Duration time.Duration `help:"Time measured." default:"10s"`
-}
-
-// Run is called by the command line parser.
-func (c *pepCommand) Run(ctx context.Context) error {
-	return c.run(ctx, load.Presence{Users: c.Online, Ring: c.Ring, Contacts: c.Contacts, Active: c.Active, Rate: c.Rate, Publish: true, Warmup: c.Warmup, Duration: c.Duration})
-}
-
-type mucCommand struct {
-	targetFlags
-	Rooms      int           `help:"Rooms." default:"10"`
-	Occupants  int           `help:"People in each room." default:"25"`
-	People     int           `help:"Users who fill the rooms, each of them several; 0: everybody is in one."`
-	Persistent int           `help:"Rooms that stay when they are empty."`
-	Active     int           `help:"Rooms in which people talk; 0 is all."`
-	Size       int           `help:"Bytes of a message stanza on the wire." default:"300"`
-	Service    string        `help:"Where the rooms are; conference. and the users' domain if it is not given." placeholder:"DOMAIN"`
-	Warmup     time.Duration `help:"Time before measuring starts." default:"2s"`
-	Duration   time.Duration `help:"Time measured." default:"10s"`
-}
-
-// Run is called by the command line parser.
-func (c *mucCommand) Run(ctx context.Context) error {
-	return c.run(ctx, load.Rooms{Rooms: c.Rooms, Occupants: c.Occupants, People: c.People, Persistent: c.Persistent, Active: c.Active,
-		Size: c.Size, Service: c.Service, Warmup: c.Warmup, Duration: c.Duration})
-}
-
-type prepareCommand struct {
-	targetFlags
-	Count    int  `help:"Accounts to make." default:"100"`
-	Contacts int  `help:"Mutual contacts of each account, on a ring; an even number." default:"20"`
-	Register bool `help:"Register accounts in-band (XEP-0077); otherwise they must exist." default:"true" negatable:""`
-}
-
-// Run is called by the command line parser.
-func (c *prepareCommand) Run(ctx context.Context) error {
-	return c.run(ctx, load.Prepare{Users: c.Count, Contacts: c.Contacts, Register: c.Register})
 }
 
 type provisionCommand struct {

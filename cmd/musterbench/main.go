@@ -29,20 +29,20 @@ var version = "dev"
 type cli struct {
 	Version kong.VersionFlag `help:"Show the release."`
 
-	Login     loginCommand     `cmd:"" help:"Log in and out many times, each with a full TLS handshake."`
-	Jabber    jabberCommand    `cmd:"" help:"Log in as Cisco Jabber does: SOAP login, configuration, one-time password, then STARTTLS, roster and presence. Requires jabber.enabled."`
-	Idle      idleCommand      `cmd:"" help:"Hold many sessions and report the server's memory for each."`
-	Herd      herdCommand      `cmd:"" help:"Open sessions on one node, break their connections, and let all clients come back at the others."`
-	Chat      chatCommand      `cmd:"" help:"Let pairs of users write to each other."`
-	Presence  presenceCommand  `cmd:"" help:"Change presence and count what the contacts get."`
-	Pep       pepCommand       `cmd:"" help:"Publish items (XEP-0163) and count what the contacts get."`
-	Muc       mucCommand       `cmd:"" help:"Let people talk in rooms (XEP-0045)."`
-	Office    officeCommand    `cmd:"" help:"Simulate a working day of standard clients, and measure the CPU time per login, chat line, MUC room line and status change."`
-	Crowd     crowdCommand     `cmd:"" help:"Fill one large MUC room, and measure joins, other users' latency and a planned restart."`
-	Prepare   prepareCommand   `cmd:"" help:"Make accounts and mutual contacts through XMPP."`
-	Provision provisionCommand `cmd:"" help:"Write accounts and contacts as files that servers import."`
-	Relay     relayCommand     `cmd:"" help:"Serve as the floor: a TLS relay that does nothing else."`
-	Report    reportCommand    `cmd:"" help:"Make one table of the medians of many results."`
+	Login     loginCommand                   `cmd:"" help:"Log in and out many times, each with a full TLS handshake."`
+	Jabber    jabberCommand                  `cmd:"" help:"Log in as Cisco Jabber does: SOAP login, configuration, one-time password, then STARTTLS, roster and presence. Requires jabber.enabled."`
+	Idle      idleCommand                    `cmd:"" help:"Hold many sessions and report the server's memory for each."`
+	Herd      scenarioCommand[load.Herd]     `cmd:"" help:"Open sessions on one node, break their connections, and let all clients come back at the others."`
+	Chat      scenarioCommand[load.Chat]     `cmd:"" help:"Let pairs of users write to each other."`
+	Presence  scenarioCommand[load.Presence] `cmd:"" help:"Change presence and count what the contacts get." set:"changes=8"`
+	Pep       pepCommand                     `cmd:"" help:"Publish items (XEP-0163) and count what the contacts get." set:"changes=0"`
+	Muc       scenarioCommand[load.Rooms]    `cmd:"" help:"Let people talk in rooms (XEP-0045)."`
+	Office    scenarioCommand[load.Office]   `cmd:"" help:"Simulate a working day of standard clients, and measure the CPU time per login, chat line, MUC room line and status change."`
+	Crowd     crowdCommand                   `cmd:"" help:"Fill one large MUC room, and measure joins, other users' latency and a planned restart."`
+	Prepare   scenarioCommand[load.Prepare]  `cmd:"" help:"Make accounts and mutual contacts through XMPP."`
+	Provision provisionCommand               `cmd:"" help:"Write accounts and contacts as files that servers import."`
+	Relay     relayCommand                   `cmd:"" help:"Serve as the floor: a TLS relay that does nothing else."`
+	Report    reportCommand                  `cmd:"" help:"Make one table of the medians of many results."`
 
 	Scale       scaleCommand       `cmd:"" help:"Test failover, fallback and a rolling restart on a local cluster with all users online."`
 	Site        siteCommand        `cmd:"" help:"Fill a node with the data of a large site at two sizes, and measure the CPU time of every operation and console page."`

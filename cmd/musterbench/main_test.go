@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"io"
 	"os"
 	"path/filepath"
@@ -13,9 +14,9 @@ import (
 
 	"github.com/alecthomas/kong"
 
+	"muster/cmd/internal/nodetest"
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/load"
-	"muster/cmd/musterbench/stubserver"
 	"muster/internal/fault"
 )
 
@@ -50,20 +51,16 @@ func execute(t *testing.T, arguments ...string) (string, error) {
 	return <-printed, err
 }
 
-// stub starts a server that lets anyone register.
-func stub(t *testing.T) *stubserver.Server {
-	t.Helper()
-	s := &stubserver.Server{Domain: "bench.test"}
-	if err := s.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Close)
-	return s
+// realServer starts a server for the command line, whose clients use the system's sockets.
+func realServer(t *testing.T, users int) *server {
+	nodetest.Real(t, "the command line has no simulated network")
+	return newServer(t, users)
 }
 
 func TestCommands(t *testing.T) {
-	s := stub(t)
-	target := []string{"--address", s.Direct(), "--users", "user%d@bench.test:secret", "--accounts", "6", "--label", "stub", "--json", "--drain", "30s"}
+	s := realServer(t, 1)
+	s.openRegistration()
+	target := []string{"--address", s.Addresses.ClientTLS, "--users", pattern, "--accounts", "6", "--label", "node", "--json", "--drain", "30s"}
 	results := t.TempDir()
 	for _, c := range []struct {
 		scenario  string
@@ -93,7 +90,7 @@ func TestCommands(t *testing.T) {
 				t.Fatalf("%s printed %q: %v", c.scenario, text, err)
 			}
 		}
-		if r.Scenario != c.scenario || r.Label != "stub" || r.Operations == 0 || r.Errors != 0 {
+		if r.Scenario != c.scenario || r.Label != "node" || r.Operations == 0 || r.Errors != 0 {
 			t.Errorf("%s: %+v", c.scenario, r)
 		}
 		if err := os.WriteFile(filepath.Join(results, c.scenario+".json"), []byte(text), 0o600); err != nil {
@@ -101,7 +98,7 @@ func TestCommands(t *testing.T) {
 		}
 	}
 	table, err := execute(t, "report", results)
-	if err != nil || !strings.HasPrefix(table, "| figure | unit | runs | stub |") {
+	if err != nil || !strings.HasPrefix(table, "| figure | unit | runs | node |") {
 		t.Errorf("report: %v\n%s", err, table)
 	}
 }
@@ -116,12 +113,19 @@ func TestReportFailsOnErrors(t *testing.T) {
 	}
 }
 
+// TestTextOutput also covers an open loop, and the default dialer, which binds the source addresses.
 func TestTextOutput(t *testing.T) {
-	s := stub(t)
-	s.AddUser("user1", "secret")
-	text, err := execute(t, "login", "--address", s.StartTLS(), "--transport", "starttls", "--users", "user%d@bench.test:secret", "--accounts", "1", "--count", "2")
+	s := realServer(t, 3)
+	flags := []string{"login", "--address", s.Addresses.Client, "--transport", "starttls", "--users", pattern, "--accounts", "3", "--sources", "3"}
+	text, err := execute(t, append(flags, "--count", "2")...)
 	if err != nil || !strings.Contains(text, "server login: 2 logins") {
 		t.Errorf("got %q, %v", text, err)
+	}
+
+	var r load.Result
+	text, err = execute(t, append(flags, "--count", "10", "--rate", "200", "--json")...)
+	if errors.Join(err, json.Unmarshal([]byte(text), &r)) != nil || r.Operations != 10 || r.Errors != 0 || r.Seconds < 0.04 {
+		t.Errorf("ten logins at 200 a second: %s, %v", text, err)
 	}
 }
 
@@ -136,23 +140,17 @@ func TestProvision(t *testing.T) {
 }
 
 func TestClusterFile(t *testing.T) {
-	s := stub(t)
-	dir := t.TempDir()
-	ca := filepath.Join(dir, "ca.pem")
-	if err := os.WriteFile(ca, s.Certificate(), 0o600); err != nil {
-		t.Fatal(err)
-	}
-	s.AddUser("user1", "secret")
+	s := realServer(t, 1)
 	file := map[string]any{
-		"domain": "bench.test", "ca": ca,
-		"users": []any{map[string]string{"jid": "user1@bench.test", "password": "secret"}},
-		"nodes": []any{map[string]any{"name": "node1", "pid": os.Getpid(), "addresses": map[string]string{"client": s.StartTLS(), "client_tls": s.Direct()}}},
+		"domain": domain, "ca": s.ca,
+		"users": []any{map[string]string{"jid": s.users[0].JID(), "password": password}},
+		"nodes": []any{map[string]any{"name": "node1", "pid": os.Getpid(), "addresses": map[string]string{"client": s.Addresses.Client, "client_tls": s.Addresses.ClientTLS}}},
 	}
 	text, err := json.Marshal(file)
 	if err != nil {
 		t.Fatal(err)
 	}
-	path := filepath.Join(dir, "cluster.json")
+	path := filepath.Join(t.TempDir(), "cluster.json")
 	if err := os.WriteFile(path, text, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -196,9 +194,8 @@ func TestRelayCommandEndsWithItsContext(t *testing.T) {
 
 // TestTransportsAreNamed holds the flag's values and the client's constants together.
 func TestTransportsAreNamed(t *testing.T) {
-	s := stub(t)
 	for _, transport := range []client.Transport{client.Direct, client.StartTLS, client.WebSocket, client.BOSH, client.Relay} {
-		f := targetFlags{Address: s.Direct(), Users: "u%d@d:p", First: 1, Accounts: 1, Transport: string(transport), Workers: 1}
+		f := targetFlags{Address: "127.0.0.1:1", Users: "u%d@d:p", First: 1, Accounts: 1, Transport: string(transport), Workers: 1}
 		if e, err := f.env(); err != nil || e.Options.Transport != transport {
 			t.Errorf("%s: %v", transport, err)
 		}

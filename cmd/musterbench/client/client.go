@@ -1,4 +1,5 @@
-// Package client is the load generator's lightweight XMPP client.
+// Package client is the lightweight XMPP client of musterbench and of the crash and chaos tests. A Conn is one
+// connection, and a Session stays online across connections.
 //
 // It implements just enough of RFC 6120 to log in to any server (direct TLS, STARTTLS, WebSocket or BOSH; SCRAM or
 // PLAIN; resource binding). Stanzas are then written as prepared byte slices and read as raw frames. It also supports
@@ -246,12 +247,10 @@ func streamHeader(domain, from string) string {
 
 // Bind binds a resource (RFC 6120 section 7); with "" the server chooses.
 func (c *Conn) Bind(resource string) error {
-	request := `<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`
 	if resource != "" {
-		request = `<iq type='set' id='bind'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>` +
-			resource + `</resource></bind></iq>`
+		resource = `<resource>` + resource + `</resource>`
 	}
-	if err := c.Send([]byte(request)); err != nil {
+	if err := c.Send(IQ("set", "bind", "", `<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>`+resource+`</bind>`)); err != nil {
 		return err
 	}
 	answer, err := c.Expect("iq")
@@ -301,11 +300,15 @@ func (c *Conn) Await(wanted func(frame []byte) bool) ([]byte, error) {
 		if wanted(frame) {
 			return frame, nil
 		}
-		if wire.Named(frame, "failure") || wire.Named(frame, "stream:error") || wire.Named(frame, "/stream:stream") {
+		if wire.Named(frame, "failure") || endsStream(frame) {
 			return nil, refused("client.await", frame)
 		}
 	}
 	return nil, fault.New(fault.Unavailable, "client.await", c.JID, "the server sends everything but the answer")
+}
+
+func endsStream(frame []byte) bool {
+	return wire.Named(frame, "stream:error") || wire.Named(frame, "/stream:stream")
 }
 
 // next returns the next frame, reading as needed.

@@ -90,11 +90,3 @@ func (s soapConn) call(key, body, marker string) (string, error) {
 	text, _, _ := bytes.Cut(rest, []byte("<"))
 	return string(text), nil
 }
-
-func (c *Conn) oneTime(user target.User) error {
-	if err := c.auth(oneTimeMechanism, "userid="+user.JID()+"\x00token="+string(user.Password)); err != nil {
-		return err
-	}
-	_, err := c.Expect("success")
-	return err
-}

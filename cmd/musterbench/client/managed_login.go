@@ -4,13 +4,15 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"os"
 	"time"
 
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
-	"muster/internal/fault"
 )
+
+const enableRequest = `<enable xmlns='urn:xmpp:sm:3' resume='true'/>`
 
 // Managed is the outcome of stream management (XEP-0198) in a login.
 type Managed struct {
@@ -29,10 +31,10 @@ func ManagedLogin(ctx context.Context, o Options, user target.User, id string, h
 	}
 	if id != "" {
 		_ = c.SetDeadline(time.Now().Add(cmp.Or(o.ResumeTimeout, o.Timeout)))
-		m.Answer, err = c.Resume(id, handled)
-		m.ID, m.Resumed, m.Unanswered = id, err == nil, errors.Is(err, os.ErrDeadlineExceeded)
+		m.Answer, err = c.manage(resumeRequest(id, handled), "resumed")
+		m.ID, m.Resumed, m.Unanswered = id, wire.Named(m.Answer, "resumed"), errors.Is(err, os.ErrDeadlineExceeded)
 	}
-	if id == "" || fault.Is(err, fault.NotFound) {
+	if err == nil && !m.Resumed { // after <failed/>, the stream can still bind
 		_ = c.SetDeadline(time.Now().Add(o.Timeout))
 		if err = c.Bind(o.Resource); err == nil {
 			m.ID, err = c.Enable()
@@ -48,7 +50,7 @@ func ManagedLogin(ctx context.Context, o Options, user target.User, id string, h
 // WebLogin authenticates as the web chat does: with SASL2, first by password and then by token. The same request resumes
 // the session with the given ID, if any, or else binds a new one with carbons and stream management.
 func WebLogin(ctx context.Context, o Options, user target.User, id string, handled uint32) (*Conn, Managed, error) {
-	o.Flow, o.atBind = Token, `<enable xmlns='urn:xmpp:carbons:2'/><enable xmlns='urn:xmpp:sm:3' resume='true'/>`
+	o.Flow, o.atBind = Token, `<enable xmlns='urn:xmpp:carbons:2'/>`+enableRequest
 	if id != "" {
 		o.resume = resumeRequest(id, handled)
 	}
@@ -67,4 +69,30 @@ func WebLogin(ctx context.Context, o Options, user target.User, id string, handl
 		return nil, m, refused("client.enable", success)
 	}
 	return c, m, nil
+}
+
+// Enable turns on stream management with resumption, and returns the ID for that.
+func (c *Conn) Enable() (id string, err error) {
+	answer, err := c.manage(enableRequest, "enabled")
+	if err != nil {
+		return "", err
+	}
+
+	id = string(wire.Attr(answer, "id"))
+	if id == "" || !wire.Named(answer, "enabled") {
+		return "", refused("client.enable", answer)
+	}
+	return id, nil
+}
+
+func resumeRequest(id string, handled uint32) string {
+	return fmt.Sprintf(`<resume xmlns='urn:xmpp:sm:3' h='%d' previd='%s'/>`, handled, id)
+}
+
+// manage sends a request of stream management, and returns the element named success, or <failed/>.
+func (c *Conn) manage(request, success string) ([]byte, error) {
+	if err := c.Send([]byte(request)); err != nil {
+		return nil, err
+	}
+	return c.Await(func(frame []byte) bool { return wire.Named(frame, success) || wire.Named(frame, "failed") })
 }

@@ -19,12 +19,10 @@ import (
 	"muster/internal/fault"
 )
 
-// mechanisms maps SASL names to hashes; PLAIN has none.
-var mechanisms = map[string]func() hash.Hash{
-	"SCRAM-SHA-256": sha256.New,
-	"SCRAM-SHA-1":   sha1.New,
-	"PLAIN":         nil,
-}
+const (
+	nsSASL  = "urn:ietf:params:xml:ns:xmpp-sasl"
+	nsSASL2 = "urn:xmpp:sasl:2"
+)
 
 // maxIterations bounds the work that a server can ask of us.
 const maxIterations = 1_000_000
@@ -34,59 +32,112 @@ const maxIterations = 1_000_000
 // more than the server's own work does.
 var salted sync.Map
 
-// sasl runs one SASL exchange (RFC 6120 section 6, RFC 5802).
-func (c *Conn) sasl(user target.User, mechanism string, features []byte) error {
-	if mechanism == oneTimeMechanism {
-		return c.oneTime(user)
-	}
-	newHash, known := mechanisms[mechanism]
-	if !known {
-		return fault.New(fault.BadRequest, "client.sasl", mechanism, "the mechanism must be SCRAM-SHA-1, SCRAM-SHA-256 or PLAIN")
-	}
-	if !bytes.Contains(features, []byte(">"+mechanism+"<")) {
-		return refused("client.sasl", features)
-	}
-	if newHash == nil {
-		return c.plain(user)
-	}
-	nonce := rand.Text()
-	bare := "n=" + escape(user.Local) + ",r=" + nonce
-	if err := c.auth(mechanism, "n,,"+bare); err != nil {
-		return err
-	}
-	challenge, err := c.Expect("challenge")
-	if err != nil {
-		return err
-	}
-	serverFirst, err := decode(challenge)
-	if err != nil {
-		return err
-	}
-	final, signature, err := respond(newHash, string(user.Password), nonce, bare, serverFirst)
-	if err != nil {
-		return err
-	}
-	response := `<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>` + encode(final) + `</response>`
-	if err := c.Send([]byte(response)); err != nil {
-		return err
-	}
-	success, err := c.Expect("success")
-	if err != nil {
-		return err
-	}
-	return verify(success, signature)
+// exchange is the client's side of one run of a SASL mechanism.
+type exchange struct {
+	initial string
+	respond func(challenge string) (string, error) // nil: the server sends no challenge
+	verify  func(data string) error                // nil: the server proves nothing
 }
 
-func (c *Conn) plain(user target.User) error {
-	if err := c.auth("PLAIN", "\x00"+user.Local+"\x00"+string(user.Password)); err != nil {
+// newExchange begins a mechanism. The user's password may be a token.
+func newExchange(mechanism string, user target.User) (exchange, error) {
+	secret := string(user.Password)
+	switch mechanism {
+	case "SCRAM-SHA-256":
+		return scramExchange(sha256.New, user), nil
+	case "SCRAM-SHA-1":
+		return scramExchange(sha1.New, user), nil
+	case "PLAIN":
+		return exchange{initial: "\x00" + user.Local + "\x00" + secret}, nil
+	case oneTimeMechanism:
+		return exchange{initial: "userid=" + user.JID() + "\x00token=" + secret}, nil
+	case tokenMechanism:
+		return tokenExchange(user), nil
+	}
+	return exchange{}, fault.New(fault.BadRequest, "client.sasl", mechanism, "the mechanism must be SCRAM-SHA-1, SCRAM-SHA-256 or PLAIN")
+}
+
+// scramExchange follows RFC 5802.
+func scramExchange(newHash func() hash.Hash, user target.User) exchange {
+	nonce := rand.Text()
+	bare := "n=" + escape(user.Local) + ",r=" + nonce
+	var signature []byte
+	return exchange{
+		initial: "n,," + bare,
+		respond: func(serverFirst string) (final string, err error) {
+			final, signature, err = respond(newHash, string(user.Password), nonce, bare, serverFirst)
+			return final, err
+		},
+		verify: func(serverFinal string) error { return checkSignature(serverFinal, signature) },
+	}
+}
+
+// tokenExchange follows draft-schmaus-kitten-sasl-ht.
+func tokenExchange(user target.User) exchange {
+	token := []byte(user.Password)
+	return exchange{
+		initial: user.Local + "\x00" + string(mac(sha256.New, token, "Initiator")),
+		verify: func(data string) error {
+			if !hmac.Equal([]byte(data), mac(sha256.New, token, "Responder")) {
+				return fault.New(fault.Forbidden, "client.login", user.JID(), "the server does not know the token")
+			}
+			return nil
+		},
+	}
+}
+
+// sasl authenticates as in RFC 6120 section 6.
+func (c *Conn) sasl(user target.User, mechanism string, features []byte) error {
+	x, err := newExchange(mechanism, user)
+	if err != nil {
 		return err
 	}
-	_, err := c.Expect("success")
+	if mechanism != oneTimeMechanism && !bytes.Contains(features, []byte(">"+mechanism+"<")) {
+		return refused("client.sasl", features)
+	}
+
+	if err := c.Send([]byte(`<auth xmlns='` + nsSASL + `' mechanism='` + mechanism + `'>` + encode(x.initial) + `</auth>`)); err != nil {
+		return err
+	}
+	_, err = c.finish(x, nsSASL, "success")
 	return err
 }
 
-func (c *Conn) auth(mechanism, initial string) error {
-	return c.Send([]byte(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='` + mechanism + `'>` + encode(initial) + `</auth>`))
+// finish completes an exchange after its initial response, and returns <success/>. The mechanism's last data is in the
+// element dataName.
+func (c *Conn) finish(x exchange, namespace, dataName string) ([]byte, error) {
+	if x.respond != nil {
+		if err := c.answerChallenge(x, namespace); err != nil {
+			return nil, err
+		}
+	}
+
+	success, err := c.Expect("success")
+	if err != nil || x.verify == nil {
+		return success, err
+	}
+	data, err := decode(success, dataName)
+	if err != nil {
+		return nil, err
+	}
+	return success, x.verify(data)
+}
+
+func (c *Conn) answerChallenge(x exchange, namespace string) error {
+	frame, err := c.Expect("challenge")
+	if err != nil {
+		return err
+	}
+	challenge, err := decode(frame, "challenge")
+	if err != nil {
+		return err
+	}
+
+	response, err := x.respond(challenge)
+	if err != nil {
+		return err
+	}
+	return c.Send([]byte(`<response xmlns='` + namespace + `'>` + encode(response) + `</response>`))
 }
 
 // respond computes the client-final message and the server signature to expect (RFC 5802 section 3).
@@ -130,15 +181,7 @@ func saltedPassword(newHash func() hash.Hash, password string, salt []byte, iter
 	return key, nil
 }
 
-// verify checks that the server knows the password's verifier too.
-func verify(success, signature []byte) error {
-	final, err := decode(success)
-	if err != nil {
-		return err
-	}
-	return checkSignature(final, signature)
-}
-
+// checkSignature checks that the server knows the password's verifier too.
 func checkSignature(final string, signature []byte) error {
 	got, err := base64.StdEncoding.DecodeString(attributes(final)["v"])
 	if err != nil || !hmac.Equal(got, signature) {
@@ -171,12 +214,8 @@ func escape(name string) string {
 
 func encode(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
 
-// decode returns the text that a challenge or success carries in base64.
-func decode(frame []byte) (string, error) {
-	name := "challenge"
-	if wire.Named(frame, "success") {
-		name = "success"
-	}
+// decode returns the text that an element of frame carries in base64.
+func decode(frame []byte, name string) (string, error) {
 	text, err := base64.StdEncoding.DecodeString(strings.TrimSpace(string(wire.Text(frame, name))))
 	if err != nil {
 		return "", fault.Wrap(err, fault.BadRequest, "client.sasl", name)

@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
-	"muster/cmd/musterbench/stat"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // Bounds of a chat run.
@@ -25,14 +26,14 @@ const (
 
 // Chat is one-to-one conversation: pairs of users who write to each other, both ways at once.
 type Chat struct {
-	Pairs    int
-	Size     int           // of a message stanza on the wire, in bytes
-	Window   int           // closed loop: messages under way in each direction
-	Rate     float64       // open loop: messages per second over all; 0 means closed loop
-	Warmup   time.Duration // not measured
-	Duration time.Duration // measured
-	ToFull   bool          // address full JIDs instead of bare ones
-	Live     bool          // ask the server to keep no copy (XEP-0334, no-store)
+	Pairs    int           `help:"Pairs of users." default:"50"`
+	Size     int           `help:"Bytes of a message stanza on the wire." default:"300"`
+	Window   int           `help:"Closed loop: messages under way in each direction." default:"1"`
+	Rate     float64       `help:"Open loop: messages per second over all pairs."`
+	Warmup   time.Duration `help:"Time before measuring starts." default:"2s"`
+	Duration time.Duration `help:"Time measured." default:"10s"`
+	ToFull   bool          `help:"Address full JIDs instead of bare ones."`
+	Live     bool          `help:"Ask the server to keep no copy of the messages (XEP-0334, no-store)."`
 }
 
 // direction is one way of a conversation.
@@ -49,14 +50,9 @@ type direction struct {
 // conversation is a running Chat.
 type conversation struct {
 	Chat
-	epoch      time.Time
+	traffic
 	directions []*direction // by sender's index
-	latency    *stat.Histogram
-	measuring  atomic.Bool
-	stopping   atomic.Bool
 	started    atomic.Bool
-	received   atomic.Uint64
-	errors     atomic.Uint64
 }
 
 func (c Chat) check() error {
@@ -86,7 +82,7 @@ func (c Chat) Run(ctx context.Context, e *Env) (Result, error) {
 	if c.Rate > 0 {
 		r.Scenario += "-open"
 	}
-	run := &conversation{Chat: c, epoch: time.Now(), latency: new(stat.Histogram)}
+	run := &conversation{Chat: c, epoch: time.Now()}
 	peer := func(i int) []string { return []string{e.Target.Users[i^1].JID()} }
 	f, err := e.assemble(ctx, 2*c.Pairs, peer, run.receive)
 	if err != nil {
@@ -98,33 +94,14 @@ func (c Chat) Run(ctx context.Context, e *Env) (Result, error) {
 	}
 	run.started.Store(true)
 	done := run.drive(ctx)
-	err = run.measure(ctx, e, &r)
+	err = run.measureFor(ctx, e, &r, c.Warmup, c.Duration)
 	run.stopping.Store(true)
 	done.Wait()
 	if err != nil {
 		return r, err
 	}
-	waitFor(ctx, e.Drain, func() bool { return run.outstanding() == 0 })
-	r.Errors = run.errors.Load() + run.outstanding() + f.ended.Load()
-	r.Latency = run.latency.Latency()
+	run.finish(ctx, e, f, &r, run.outstanding)
 	return r, nil
-}
-
-// measure waits for the warm-up, then reads the server over the measured time.
-func (run *conversation) measure(ctx context.Context, e *Env, r *Result) error {
-	if err := pause(ctx, run.Warmup); err != nil {
-		return err
-	}
-	m, err := begin(e.Tree, &run.received)
-	if err != nil {
-		return err
-	}
-	run.measuring.Store(true)
-	if err := pause(ctx, run.Duration); err != nil {
-		return err
-	}
-	run.measuring.Store(false)
-	return m.end(r)
 }
 
 // introduce prepares each direction's stanza, now that full JIDs are known.
@@ -186,14 +163,12 @@ func (run *conversation) drive(ctx context.Context) *sync.WaitGroup {
 // schedule sends at the moments that the rate sets, whatever the server does. A
 // message that leaves late counts from the moment when it was due.
 func (run *conversation) schedule(ctx context.Context, first, step int) {
-	interval := time.Duration(float64(time.Second) * float64(step) / run.Rate)
-	due := time.Since(run.epoch) + interval*time.Duration(first)/time.Duration(step)
-	for i := first; !run.stopping.Load(); i += step {
-		if pause(ctx, due-time.Since(run.epoch)) != nil {
+	_ = pause.For(ctx, time.Duration(float64(first)/run.Rate*float64(time.Second))) // the senders take turns
+	for turn, due := range pace.At(ctx, run.Rate/float64(step)) {
+		if run.stopping.Load() {
 			return
 		}
-		run.send(run.directions[i%len(run.directions)], due)
-		due += interval
+		run.send(run.directions[(first+turn*step)%len(run.directions)], due.Sub(run.epoch))
 	}
 }
 
@@ -229,10 +204,7 @@ func (run *conversation) receive(i int, _ *client.Conn, frame []byte) {
 		run.errors.Add(1)
 	}
 	d.expected = m.sequence + 1
-	if run.measuring.Load() {
-		run.latency.Record(time.Since(run.epoch) - m.sent)
-	}
-	run.received.Add(1)
+	run.deliver(m)
 	if run.Rate == 0 && !run.stopping.Load() {
 		run.send(d, time.Since(run.epoch))
 	}
@@ -246,5 +218,5 @@ func (run *conversation) outstanding() uint64 {
 		sent += d.sent
 		d.mu.Unlock()
 	}
-	return sent - min(sent, run.received.Load())
+	return sent - min(sent, run.delivered.Load())
 }

@@ -7,17 +7,20 @@ import (
 	"sync/atomic"
 	"time"
 
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/stat"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // Crowd fills one MUC room with resumable clients, while users outside it measure their message latency.
 type Crowd struct {
-	Sizes   []int                       // ascending
-	Samples int                         // single joins measured at each size
-	Window  int                         // joins in flight while filling; 0: all
-	Limit   time.Duration               // for each phase
-	Restart func(context.Context) error // runs at the last size; nil: none
+	Sizes   []int         `help:"Room sizes to fill to, in ascending order." default:"450,1950"`
+	Samples int           `help:"Number of single joins to measure at each size." default:"50"`
+	Window  int           `help:"Maximum joins in flight while filling. 0: all at once."`
+	Limit   time.Duration `help:"Timeout for each phase." default:"2m"`
+
+	Restart func(context.Context) error `kong:"-"` // runs at the last size; nil: none
 }
 
 const (
@@ -67,7 +70,7 @@ type crowd struct {
 	room      string
 	clients   []*crowdClient
 	asked     int // clients that have sent their join
-	outsiders *herd
+	outsiders *probes
 	idleLoad  float64 // CPU seconds per second
 	report    func(CrowdPhase)
 
@@ -92,20 +95,18 @@ func (c Crowd) Run(ctx context.Context, e *Env, report func(CrowdPhase)) error {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	run := &crowd{Crowd: c, env: e, report: report, clients: make([]*crowdClient, total), answered: make(chan struct{}, total),
-		room: fmt.Sprintf("crowd%x@conference.%s", time.Now().UnixMilli(), users[0].Domain), outsiders: &herd{env: e, others: e.Target.Nodes}}
-	run.outsiders.latency.Store(new(stat.Histogram))
-	for _, user := range users[total:] {
-		p := &probe{user: user, run: run.outsiders}
-		defer p.stop()
-		run.outsiders.probes = append(run.outsiders.probes, p)
-	}
-	if err := parallel(e.Workers, total, func(i int) error {
+		room: fmt.Sprintf("crowd%x@conference.%s", time.Now().UnixMilli(), users[0].Domain)}
+	err = pace.Parallel(ctx, e.Workers, total, func(i int) error {
 		run.clients[i] = &crowdClient{run: run, index: i, user: users[i]}
 		return run.clients[i].login(ctx)
-	}); err != nil {
+	})
+	if err != nil {
 		return err
 	}
-	if err := run.outsiders.openProbes(ctx); err != nil {
+
+	run.outsiders, err = e.openProbes(ctx, users[total:], e.Target.Nodes)
+	defer run.outsiders.close()
+	if err != nil {
 		return err
 	}
 	return run.phases(ctx)
@@ -120,7 +121,7 @@ func (run *crowd) phases(ctx context.Context) error {
 			err = run.measure(ctx, name, occupants, work)
 		}
 	}
-	phase("idle", 1, func(ctx context.Context) error { return pause(ctx, crowdIdle) })
+	phase("idle", 1, func(ctx context.Context) error { return pause.For(ctx, crowdIdle) })
 	for _, size := range run.Sizes {
 		phase("fill", size, func(ctx context.Context) error { return run.join(ctx, size, cmp.Or(run.Window, size)) })
 		if run.Samples > 0 {
@@ -154,7 +155,7 @@ func (run *crowd) join(ctx context.Context, size, window int) error {
 
 func (run *crowd) quiet(ctx context.Context) error {
 	for since := time.Now().UnixNano(); run.offline.Load() > 0 || time.Since(time.Unix(0, max(since, run.lastPresence.Load()))) < crowdQuiet; {
-		if pause(ctx, pollEvery) != nil {
+		if pause.For(ctx, pollEvery) != nil {
 			return fault.New(fault.Timeout, "load.crowd", run.room, fmt.Sprintf("presence still arrives or clients are offline (%d); raise --limit", run.offline.Load()))
 		}
 	}
@@ -170,9 +171,9 @@ func (run *crowd) measure(ctx context.Context, name string, occupants int, work 
 	if err != nil {
 		return err
 	}
-	run.outsiders.turnProbes()
+	run.outsiders.turn()
 	err = work(ctx)
-	p.Outsiders = run.outsiders.turnProbes()
+	p.Outsiders = run.outsiders.turn()
 	err = cmp.Or(err, run.quiet(ctx))
 	var cost Result
 	if name != "restart" { // the process has changed

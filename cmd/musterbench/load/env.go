@@ -6,7 +6,6 @@
 package load
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"log/slog"
@@ -16,10 +15,11 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/proc"
 	"muster/cmd/musterbench/target"
-	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // Bounds on what a run may ask for.
@@ -79,9 +79,15 @@ func (e *Env) address(n target.Node) string {
 
 // options returns how connection i logs in: nodes and source addresses take turns.
 func (e *Env) options(i int, partners []string) client.Options {
-	o := e.Options
-	o.Address = e.address(e.Target.Nodes[i%len(e.Target.Nodes)])
+	o := e.optionsAt(i, e.Target.Nodes[i%len(e.Target.Nodes)])
 	o.Partners = partners
+	return o
+}
+
+// optionsAt returns how connection i logs in at a node.
+func (e *Env) optionsAt(i int, n target.Node) client.Options {
+	o := e.Options
+	o.Address = e.address(n)
 	if e.Sources > 0 {
 		o.Source = net.IPv4(127, 0, 0, byte(2+i%e.Sources))
 	}
@@ -118,7 +124,7 @@ func (e *Env) assemble(ctx context.Context, n int, partners func(i int) []string
 		return nil, err
 	}
 	f := &fleet{conns: make([]*client.Conn, n)}
-	err = parallel(e.Workers, n, func(i int) error {
+	err = pace.Parallel(ctx, e.Workers, n, func(i int) error {
 		var names []string
 		if partners != nil {
 			names = partners(i)
@@ -146,7 +152,7 @@ var available = []byte(`<presence/>`)
 // serve reads a session until it ends, and answers the server's requests.
 func (f *fleet) serve(i int, conn *client.Conn, handle handler) {
 	f.read(i, conn, func(frame []byte) {
-		if !pong(conn, frame) && handle != nil {
+		if !conn.Reply(frame, benchCaps) && handle != nil {
 			handle(i, conn, frame)
 		}
 	})
@@ -166,26 +172,12 @@ func (f *fleet) read(i int, conn *client.Conn, handle func(frame []byte)) {
 	})
 }
 
-// pong answers a server's ping (XEP-0199), so that long runs are not cut off, and its question what the client wants to hear of.
-func pong(conn *client.Conn, frame []byte) bool {
-	if !wire.Named(frame, "iq") || string(wire.Attr(frame, "type")) != "get" {
-		return false
-	}
-	inner := ""
-	if bytes.Contains(frame, []byte("disco#info")) {
-		inner = discoAnswer
-	}
-	answer := fmt.Sprintf(`<iq type='result' id='%s' to='%s'>%s</iq>`, wire.Attr(frame, "id"), wire.Attr(frame, "from"), inner)
-	_ = conn.Send([]byte(answer)) // a broken connection shows in its reader
-	return true
-}
-
 // quiet waits until no session has received anything for a while.
 func (f *fleet) quiet(ctx context.Context) error {
 	deadline := time.Now().Add(quietDeadline)
 	last, since := f.frames.Load(), time.Now()
 	for time.Since(since) < quietFor {
-		if err := pause(ctx, pollEvery); err != nil {
+		if err := pause.For(ctx, pollEvery); err != nil {
 			return err
 		}
 		if time.Now().After(deadline) {
@@ -211,44 +203,11 @@ func (f *fleet) close() {
 	f.wg.Wait()
 }
 
-// parallel calls do(0..n-1) from a number of workers. It stops early at the first error and returns it.
-func parallel(workers, n int, do func(i int) error) error {
-	var next atomic.Int64
-	var once sync.Once
-	var failed atomic.Bool
-	var first error
-	var wg sync.WaitGroup
-	for range min(workers, n) {
-		wg.Go(func() {
-			for i := int(next.Add(1)) - 1; i < n && !failed.Load(); i = int(next.Add(1)) - 1 {
-				if err := do(i); err != nil {
-					once.Do(func() { first = err })
-					failed.Store(true)
-				}
-			}
-		})
-	}
-	wg.Wait()
-	return first
-}
-
-// pause waits for d, or less if ctx ends.
-func pause(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-timer.C:
-		return nil
-	case <-ctx.Done():
-		return fault.Wrap(ctx.Err(), fault.Timeout, "load.pause", "")
-	}
-}
-
 // waitFor polls until done or the deadline, and reports which.
 func waitFor(ctx context.Context, limit time.Duration, done func() bool) bool {
 	deadline := time.Now().Add(limit)
 	for !done() {
-		if time.Now().After(deadline) || pause(ctx, pollEvery) != nil {
+		if time.Now().After(deadline) || pause.For(ctx, pollEvery) != nil {
 			return done()
 		}
 	}

@@ -2,7 +2,6 @@ package load
 
 import (
 	"context"
-	"errors"
 	"log/slog"
 	"os"
 	"strings"
@@ -13,7 +12,6 @@ import (
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/proc"
 	"muster/cmd/musterbench/relay"
-	"muster/cmd/musterbench/stubserver"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
@@ -26,24 +24,6 @@ const domain = "bench.test"
 func timed(t *testing.T, test func(*testing.T)) {
 	t.Helper()
 	loopback.SimulateLatency(t, time.Millisecond, test)
-}
-
-// stub starts a server and returns an Env that points at it. With accounts, they exist there.
-func stub(t *testing.T, s *stubserver.Server, users int, accounts bool) *Env {
-	t.Helper()
-	s.Domain, s.Listen = domain, loopback.Of(t).Listen
-	if err := s.Start(t.Context()); err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(s.Close)
-	e := env(t, client.Direct, users)
-	e.Target.Nodes = []target.Node{{Name: "stub", DirectTLS: s.Direct(), StartTLS: s.StartTLS()}}
-	if accounts {
-		for _, u := range e.Target.Users {
-			s.AddUser(u.Local, string(u.Password))
-		}
-	}
-	return e
 }
 
 // env returns an Env without nodes, that measures this process.
@@ -100,121 +80,12 @@ func check(t *testing.T, r Result, err error) {
 	}
 }
 
-func TestLogin(t *testing.T) {
-	t.Parallel()
-	s := new(stubserver.Server)
-	e := stub(t, s, 5, true)
-	r, err := Login{Count: 20, Roster: true, Presence: true}.Run(t.Context(), e)
-	check(t, r, err)
-	if r.Operations != 20 || s.Logins() != 20 || r.Latency.P50 <= 0 || r.Memory != nil {
-		t.Errorf("got %+v after %d logins", r, s.Logins())
-	}
-}
-
-// TestLoginByToken: the passwords are used once for each user, and that is not measured.
-func TestLoginByToken(t *testing.T) {
-	t.Parallel()
-	s := new(stubserver.Server)
-	e := stub(t, s, 5, true)
-	e.Options.Flow, e.Options.Wallet = client.Token, new(client.Wallet)
-	r, err := Login{Count: 20, Roster: true, Presence: true}.Run(t.Context(), e)
-	check(t, r, err)
-	if r.Operations != 20 || s.Logins() != 25 || s.ByToken() != 20 {
-		t.Errorf("got %+v after %d logins, %d by token", r, s.Logins(), s.ByToken())
-	}
-	e = stub(t, &stubserver.Server{NoTokens: true}, 2, true)
-	e.Options.Flow, e.Options.Wallet = client.Token, new(client.Wallet)
-	if _, err := (Login{Count: 2}).Run(t.Context(), e); !fault.Is(err, fault.NotSupported) {
-		t.Errorf("a server without tokens: %v", err)
-	}
-}
-
-func TestLoginOpenLoopWithSTARTTLS(t *testing.T) {
-	t.Parallel()
-	e := stub(t, new(stubserver.Server), 3, true)
-	e.Options.Transport, e.Sources = client.StartTLS, 3
-	e.Options.Dial = nil // the default dialer binds the source addresses
-	r, err := Login{Count: 10, Rate: 200}.Run(t.Context(), e)
-	check(t, r, err)
-	if r.Operations != 10 || r.Seconds < 0.04 {
-		t.Errorf("ten logins at 200 a second: %+v", r)
-	}
-}
-
-func TestLoginCountsFailures(t *testing.T) {
-	t.Parallel()
-	s := new(stubserver.Server)
-	e := stub(t, s, 4, true)
-	e.Target.Users[1].Password = "wrong"
-	r, err := Login{Count: 4}.Run(t.Context(), e)
-	if err != nil || r.Operations != 3 || r.Errors != 1 {
-		t.Errorf("one wrong password of four: %+v, %v", r, err)
-	}
-	for i := range e.Target.Users {
-		e.Target.Users[i].Password = "wrong"
-	}
-	if _, err := (Login{Count: 4}).Run(t.Context(), e); !fault.Is(err, fault.Forbidden) {
-		t.Errorf("all passwords wrong: %v", err)
-	}
-}
-
-func TestIdle(t *testing.T) {
-	t.Parallel()
-	timed(t, func(t *testing.T) {
-		e := stub(t, new(stubserver.Server), 30, true)
-		r, err := Login{Count: 30, Hold: true, Roster: true, Presence: true, Settle: time.Millisecond}.Run(t.Context(), e)
-		check(t, r, err)
-		if r.Scenario != "idle" || r.Memory == nil || r.Memory.After == 0 || r.CPUSeconds < 0 {
-			t.Errorf("got %+v", r)
-		}
-		if _, err := (Login{Count: 31, Hold: true}).Run(t.Context(), e); !fault.Is(err, fault.BadRequest) {
-			t.Errorf("more sessions than accounts: %v", err)
-		}
-	})
-}
-
 var shortChat = Chat{Pairs: 3, Size: 300, Window: 2, Warmup: 10 * time.Millisecond, Duration: 150 * time.Millisecond}
-
-func TestChat(t *testing.T) {
-	t.Parallel()
-	timed(t, func(t *testing.T) {
-		full, open, live := shortChat, shortChat, shortChat
-		full.ToFull, live.Live = true, true
-		open.Rate = 400
-		for name, c := range map[string]Chat{"closed loop": shortChat, "full JIDs": full, "open loop": open, "not kept": live} {
-			e := stub(t, new(stubserver.Server), 6, true)
-			began := time.Now()
-			r, err := c.Run(t.Context(), e)
-			check(t, r, err)
-			if r.Latency.P50 <= 0 || r.Sessions != 6 {
-				t.Errorf("%s: %+v", name, r)
-			}
-			if c.Live && r.Scenario != "chat-live" {
-				t.Errorf("%s: %+v", name, r)
-			}
-			if most := c.Rate*time.Since(began).Seconds() + 1; c.Rate > 0 && (float64(r.Operations) > most || r.Scenario != "chat-open") {
-				t.Errorf("%s: 400 a second made %+v, want at most %.0f", name, r, most)
-			}
-		}
-	})
-}
 
 func TestChatThroughRelay(t *testing.T) {
 	t.Parallel()
 	r, err := shortChat.Run(t.Context(), floor(t, 6))
 	check(t, r, err)
-}
-
-func TestChatNoticesLossAndDuplicates(t *testing.T) {
-	t.Parallel()
-	for name, s := range map[string]*stubserver.Server{"loss": {DropEvery: 7}, "duplicates": {Duplicate: true}} {
-		e := stub(t, s, 6, true)
-		e.Drain = 50 * time.Millisecond
-		r, err := shortChat.Run(t.Context(), e)
-		if err != nil || r.Errors == 0 {
-			t.Errorf("%s went unnoticed: %+v, %v", name, r, err)
-		}
-	}
 }
 
 func TestChatNoticesRefusals(t *testing.T) {
@@ -290,76 +161,13 @@ func FuzzFindMark(f *testing.F) {
 	})
 }
 
-// friends makes every account of e's ring a contact of its neighbours.
-func friends(s *stubserver.Server, e *Env, contacts int) {
-	users := e.Target.Users
-	for i, u := range users {
-		for _, j := range target.Contacts(i, len(users), contacts) {
-			s.Befriend(u.JID(), users[j].JID())
-		}
-	}
-}
-
 var shortPresence = Presence{Users: 8, Contacts: 4, Warmup: 10 * time.Millisecond, Duration: 150 * time.Millisecond}
-
-func TestPresence(t *testing.T) {
-	t.Parallel()
-	timed(t, func(t *testing.T) {
-		open, few, counted := shortPresence, shortPresence, shortPresence
-		open.Rate, few.Active, counted.Active = 100, 2, 3
-		counted.Changes, counted.Duration = 6, 10*time.Second
-		for name, p := range map[string]Presence{"closed loop": shortPresence, "open loop": open, "two active": few, "counted": counted} {
-			s := new(stubserver.Server)
-			e := stub(t, s, 8, true)
-			friends(s, e, 4)
-			began := time.Now()
-			r, err := p.Run(t.Context(), e)
-			check(t, r, err)
-			if p.Changes > 0 && r.Operations != 5*8*4 {
-				t.Errorf("%s: the second to sixth change of eight users with four contacts: %+v", name, r)
-			}
-			if most := 4 * (p.Rate*time.Since(began).Seconds() + 1); p.Rate > 0 && float64(r.Operations) > most {
-				t.Errorf("%s: 100 changes a second, each for four contacts, delivered %d, want at most %.0f", name, r.Operations, most)
-			}
-		}
-	})
-}
-
-func TestPresenceOfAPartOfTheRing(t *testing.T) {
-	t.Parallel()
-	timed(t, func(t *testing.T) {
-		s := new(stubserver.Server)
-		e := stub(t, s, 20, true)
-		friends(s, e, 4)
-		p := shortPresence
-		p.Ring = 20
-		r, err := p.Run(t.Context(), e)
-		check(t, r, err)
-	})
-}
 
 func TestPresenceThroughRelay(t *testing.T) {
 	t.Parallel()
 	timed(t, func(t *testing.T) {
 		r, err := shortPresence.Run(t.Context(), floor(t, 8))
 		check(t, r, err)
-	})
-}
-
-func TestPresenceNoticesWhatIsMissing(t *testing.T) {
-	t.Parallel()
-	timed(t, func(t *testing.T) {
-		s := new(stubserver.Server)
-		e := stub(t, s, 8, true)
-		e.Drain = 50 * time.Millisecond
-		if _, err := shortPresence.Run(t.Context(), e); !fault.Is(err, fault.NotFound) {
-			t.Errorf("nobody is anybody's contact: %v", err)
-		}
-		friends(s, e, 2)
-		r, err := shortPresence.Run(t.Context(), e)
-		if err != nil || r.Errors == 0 {
-			t.Errorf("half of the contacts are missing: %+v, %v", r, err)
-		}
 	})
 }
 
@@ -372,42 +180,6 @@ func TestPresenceRejects(t *testing.T) {
 		if _, err := p.Run(t.Context(), env(t, client.Direct, 8)); !fault.Is(err, fault.BadRequest) {
 			t.Errorf("%s: got %v, want bad-request", name, err)
 		}
-	}
-}
-
-func TestPrepare(t *testing.T) {
-	t.Parallel()
-	timed(t, func(t *testing.T) {
-		s := new(stubserver.Server)
-		e := stub(t, s, 7, false)
-		p := Prepare{Users: 7, Contacts: 4, Register: true}
-		r, err := p.Run(t.Context(), e)
-		check(t, r, err)
-		if r.Operations != 28 {
-			t.Errorf("seven users with four contacts each: %d subscriptions, want 28", r.Operations)
-		}
-		for i, u := range e.Target.Users {
-			if got := len(s.Roster(u.JID())); got != 4 {
-				t.Errorf("user %d has %d contacts", i, got)
-			}
-		}
-		again, err := p.Run(t.Context(), e)
-		if err != nil || again.Operations != 0 {
-			t.Errorf("the second time: %d subscriptions, %v; want nothing left to do", again.Operations, err)
-		}
-		presence, err := Presence{Users: 7, Contacts: 4, Duration: 50 * time.Millisecond}.Run(t.Context(), e)
-		check(t, presence, err)
-	})
-}
-
-func TestPrepareWithoutSignup(t *testing.T) {
-	t.Parallel()
-	e := stub(t, &stubserver.Server{NoSignup: true}, 3, false)
-	if _, err := (Prepare{Users: 3, Register: true}).Run(t.Context(), e); !fault.Is(err, fault.NotSupported) {
-		t.Errorf("got %v, want not-supported", err)
-	}
-	if _, err := (Prepare{Users: 9}).Run(t.Context(), e); !fault.Is(err, fault.BadRequest) {
-		t.Errorf("more users than accounts: %v", err)
 	}
 }
 
@@ -460,66 +232,6 @@ func TestOptionsTakeTurns(t *testing.T) {
 	}
 }
 
-func TestServerThatDies(t *testing.T) {
-	t.Parallel()
-	timed(t, func(t *testing.T) {
-		s := new(stubserver.Server)
-		e := stub(t, s, 2, true)
-		e.Drain = 50 * time.Millisecond
-		c := Chat{Pairs: 1, Size: 300, Window: 1, Warmup: time.Millisecond, Duration: 100 * time.Millisecond}
-		go func() {
-			for s.Logins() < 2 && t.Context().Err() == nil {
-				time.Sleep(time.Millisecond)
-			}
-			s.Close()
-		}()
-		r, err := c.Run(t.Context(), e)
-		if err == nil && r.Errors == 0 {
-			t.Errorf("the server went away unnoticed: %+v", r)
-		}
-	})
-}
-
-func TestRunsEndWithTheirContext(t *testing.T) {
-	t.Parallel()
-	timed(t, func(t *testing.T) {
-		e := stub(t, new(stubserver.Server), 8, true)
-		for name, s := range map[string]interface {
-			Run(context.Context, *Env) (Result, error)
-		}{
-			"chat":     Chat{Pairs: 1, Size: 300, Window: 1, Duration: time.Hour},
-			"presence": Presence{Users: 8, Contacts: 4, Duration: time.Hour},
-			"idle":     Login{Count: 2, Hold: true, Settle: time.Hour},
-		} {
-			ctx, cancel := context.WithTimeout(t.Context(), time.Second)
-			if _, err := s.Run(ctx, e); err == nil {
-				t.Errorf("%s: an hour passed in a second", name)
-			}
-			cancel()
-		}
-	})
-}
-
-func TestParallel(t *testing.T) {
-	t.Parallel()
-	var calls atomic.Int64
-	if err := parallel(3, 100, func(int) error { calls.Add(1); return nil }); err != nil || calls.Load() != 100 {
-		t.Errorf("%d calls, %v", calls.Load(), err)
-	}
-	calls.Store(0)
-	broken := errors.New("broken")
-	err := parallel(1, 100, func(i int) error {
-		calls.Add(1)
-		if i == 5 {
-			return broken
-		}
-		return nil
-	})
-	if !errors.Is(err, broken) || calls.Load() != 6 {
-		t.Errorf("%d calls, %v; want to stop after the sixth", calls.Load(), err)
-	}
-}
-
 func TestResultString(t *testing.T) {
 	t.Parallel()
 	r := Result{Scenario: "idle", Label: "ejabberd", Sessions: 10, Operations: 10, Unit: "logins", CPUMicros: 12.5, CPUSeconds: 1,
@@ -558,5 +270,79 @@ func TestMeterWithoutProcesses(t *testing.T) {
 	}
 	if _, err := begin(proc.New(t.TempDir(), 1), &ops); !fault.Is(err, fault.NotFound) {
 		t.Errorf("a server that is gone: %v", err)
+	}
+}
+
+func TestOfficeRejects(t *testing.T) {
+	t.Parallel()
+	e := env(t, client.Direct, 8)
+	for name, o := range map[string]Office{
+		"too few sessions":   {Sessions: 5, Rate: 1, Duration: time.Second},
+		"more than accounts": {Sessions: 9, Rate: 1, Duration: time.Second},
+		"no rate":            {Sessions: 8, Duration: time.Second},
+		"unknown phase":      {Sessions: 8, Rate: 1, Duration: time.Second, Only: "lunch"},
+	} {
+		if _, err := o.Run(t.Context(), e); !fault.Is(err, fault.BadRequest) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestRoomsRejects(t *testing.T) {
+	t.Parallel()
+	e := env(t, client.Direct, 8)
+	for name, r := range map[string]Rooms{
+		"no room":             {Occupants: 3, Size: 300},
+		"alone":               {Rooms: 1, Occupants: 1, Size: 300},
+		"too few people":      {Rooms: 2, Occupants: 4, People: 3, Size: 300},
+		"more to stay":        {Rooms: 2, Occupants: 2, Persistent: 3, Size: 300},
+		"more than there are": {Rooms: 5, Occupants: 2, Size: 300},
+	} {
+		if _, err := r.Run(t.Context(), e); !fault.Is(err, fault.BadRequest) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+	if _, err := (Rooms{Rooms: 1, Occupants: 2, Size: 300}).Run(t.Context(), floor(t, 4)); !fault.Is(err, fault.NotSupported) {
+		t.Errorf("a relay: %v", err)
+	}
+}
+
+func TestHerdRefused(t *testing.T) {
+	t.Parallel()
+	e := env(t, client.Direct, 3)
+	e.Target.Nodes = []target.Node{{Name: "one"}, {Name: "other"}}
+	inline, alone := *e, *e
+	inline.Options.Flow = client.Inline
+	alone.Target = &target.Target{Users: e.Target.Users, Nodes: e.Target.Nodes[:1]}
+	for name, tt := range map[string]struct {
+		e *Env
+		h Herd
+	}{
+		"too many":           {e, Herd{Sessions: 3, Probes: 1, Break: Drop}},
+		"none":               {e, Herd{Break: Drop}},
+		"unknown node":       {e, Herd{Sessions: 1, At: "nowhere", Break: Drop}},
+		"one node":           {&alone, Herd{Sessions: 1, Break: Drop}},
+		"no process to kill": {e, Herd{Sessions: 1, Break: Kill}},
+		"flow":               {&inline, Herd{Sessions: 1, Break: Drop}},
+	} {
+		if _, err := tt.h.Run(t.Context(), tt.e); !fault.Is(err, fault.BadRequest) {
+			t.Errorf("%s: %v", name, err)
+		}
+	}
+}
+
+func TestBestSecond(t *testing.T) {
+	t.Parallel()
+	for _, tt := range []struct {
+		millis []time.Duration
+		want   int
+	}{{nil, 0}, {[]time.Duration{5}, 1}, {[]time.Duration{0, 999, 1000, 1500, 1999, 3000}, 3}} {
+		var times []time.Duration
+		for _, ms := range tt.millis {
+			times = append(times, ms*time.Millisecond)
+		}
+		if got := bestSecond(times); got != tt.want {
+			t.Errorf("%v: %d", tt.millis, got)
+		}
 	}
 }

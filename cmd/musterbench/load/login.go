@@ -4,15 +4,17 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/proc"
 	"muster/cmd/musterbench/stat"
-	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // Bounds of a login run.
@@ -67,7 +69,7 @@ func (l Login) Run(ctx context.Context, e *Env) (Result, error) {
 	}
 	run := &logins{Login: l, env: e, fleet: &fleet{conns: make([]*client.Conn, l.Count)}, latency: new(stat.Histogram)}
 	defer run.fleet.close()
-	before, err := memory(e.Tree)
+	before, err := e.Tree.Memory()
 	if err != nil {
 		return r, err
 	}
@@ -104,7 +106,7 @@ func (l Login) tokens(ctx context.Context, e *Env) error {
 		return nil
 	}
 	users := e.Target.Users[:min(l.Count, len(e.Target.Users))]
-	return parallel(e.Workers, len(users), func(i int) error {
+	return pace.Parallel(ctx, e.Workers, len(users), func(i int) error {
 		conn, err := client.Login(ctx, e.options(i, nil), users[i])
 		if err != nil {
 			return err
@@ -119,48 +121,37 @@ func (l Login) tokens(ctx context.Context, e *Env) error {
 
 // rest lets the server settle and returns what the sessions cost it.
 func (run *logins) rest(ctx context.Context, before proc.Memory, sessions int) (*Footprint, error) {
-	if err := pause(ctx, run.Settle); err != nil {
+	if err := pause.For(ctx, run.Settle); err != nil {
 		return nil, err
 	}
-	after, err := memory(run.env.Tree)
+	after, err := run.env.Tree.Memory()
 	if err != nil || run.env.Tree.Empty() {
 		return nil, err
 	}
 	return footprint(before, after, sessions), nil
 }
 
-func memory(tree *proc.Tree) (proc.Memory, error) {
-	if tree.Empty() {
-		return proc.Memory{}, nil
-	}
-	return tree.Memory()
-}
-
 // all makes the logins, in a closed or an open loop.
 func (run *logins) all(ctx context.Context) {
 	if run.Rate <= 0 {
-		_ = parallel(run.env.Workers, run.Count, func(i int) error {
+		_ = pace.Parallel(ctx, run.env.Workers, run.Count, func(i int) error {
 			run.count(run.one(ctx, i, time.Now()))
-			return ctx.Err()
+			return nil
 		})
 		return
 	}
 	var wg sync.WaitGroup
 	defer wg.Wait()
 	slots := make(chan struct{}, maxInFlight)
-	interval := time.Duration(float64(time.Second) / run.Rate)
-	due := time.Now()
-	for i := range run.Count {
-		if pause(ctx, time.Until(due)) != nil {
-			return
-		}
-		at := due
+	for i, due := range pace.At(ctx, run.Rate) {
 		slots <- struct{}{}
 		wg.Go(func() {
-			run.count(run.one(ctx, i, at))
+			run.count(run.one(ctx, i, due))
 			<-slots
 		})
-		due = due.Add(interval)
+		if i == run.Count-1 {
+			return
+		}
 	}
 }
 
@@ -198,13 +189,15 @@ func (run *logins) one(ctx context.Context, i int, at time.Time) error {
 
 func (run *logins) connect(ctx context.Context, i int) (*client.Conn, error) {
 	t, o := run.env.Target, run.env.options(i, nil)
+	if round := i / len(t.Users); round > 0 { // or it could replace the user's previous login, which may be under way
+		o.Resource += strconv.Itoa(round)
+	}
+
 	if run.Jabber {
 		return client.JabberLogin(ctx, o, t.Nodes[i%len(t.Nodes)].HTTPS, t.Users[i%len(t.Users)])
 	}
 	return client.Login(ctx, o, t.Users[i%len(t.Users)])
 }
-
-var rosterGet = []byte(`<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>`)
 
 // arrive fetches the contact list and sends presence.
 func (run *logins) arrive(conn *client.Conn) error {
@@ -212,7 +205,7 @@ func (run *logins) arrive(conn *client.Conn) error {
 		return nil
 	}
 	if run.Roster {
-		if _, err := fetchRoster(conn, run.env.Options.Timeout); err != nil {
+		if _, err := conn.Ask(run.env.Options.Timeout, "get", "", client.RosterQuery, nil); err != nil {
 			return err
 		}
 	}
@@ -220,16 +213,4 @@ func (run *logins) arrive(conn *client.Conn) error {
 		return conn.Send(available)
 	}
 	return nil
-}
-
-// fetchRoster returns the answer to a roster get.
-func fetchRoster(conn *client.Conn, timeout time.Duration) ([]byte, error) {
-	_ = conn.SetDeadline(time.Now().Add(timeout))
-	defer func() { _ = conn.SetDeadline(time.Time{}) }()
-	if err := conn.Send(rosterGet); err != nil {
-		return nil, err
-	}
-	return conn.Await(func(frame []byte) bool {
-		return wire.Named(frame, "iq") && string(wire.Attr(frame, "id")) == "roster"
-	})
 }

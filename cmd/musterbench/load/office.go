@@ -11,18 +11,19 @@ import (
 
 	"muster/cmd/musterbench/stat"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // Office is a working day of current desktop and phone clients, in standard XMPP. The users log in and join their
 // MUC rooms. Each kind of event is then measured alone, and finally their mix. An operation is an event of the last phase.
 type Office struct {
-	Sessions int
-	Rate     float64       // events per second over all users
-	Duration time.Duration // for which each phase starts events
-	Warmup   time.Duration // idle time between the logins and the rest
-	Only     string        // the only phase to run after the rest; "": all
-	Service  string        // the MUC domain; "": conference. and the users' domain
-	OldPEP   bool          // omit the publish options that ejabberd 23.01 refuses
+	Sessions int           `help:"Number of users to log in, each with three MUC rooms." default:"2000"`
+	Rate     float64       `help:"Events per second over all users. The default is the busy hour of 12,500 users." default:"107.64"`
+	Duration time.Duration `help:"Time for which each phase starts events." default:"15s"`
+	Warmup   time.Duration `help:"Idle time between the logins and the first measurement." default:"10s"`
+	Only     string        `help:"Run only this phase after the logins and the rest: chat-line, room-line, status-change or mix." placeholder:"PHASE"`
+	Service  string        `help:"Domain of the MUC service. Empty: conference. and the users' domain." placeholder:"DOMAIN"`
+	OldPEP   bool          `help:"Omit the publish options that ejabberd 23.01 refuses." name:"old-pep"`
 }
 
 // The phases of Office.
@@ -113,18 +114,18 @@ func (o Office) Run(ctx context.Context, e *Env) (Result, error) {
 
 // keepAlive has every client request an acknowledgement once a minute, until ctx ends.
 func (o *office) keepAlive(ctx context.Context) {
-	for i := 0; pause(ctx, time.Minute/time.Duration(len(o.desks))) == nil; i++ {
+	for i := 0; pause.For(ctx, time.Minute/time.Duration(len(o.desks))) == nil; i++ {
 		o.desks[i%len(o.desks)].send()
 	}
 }
 
 // measure reads the server's cost at rest, runs the phases, and reads its memory.
 func (o *office) measure(ctx context.Context, r *Result) error {
-	if err := pause(ctx, o.Warmup); err != nil {
+	if err := pause.For(ctx, o.Warmup); err != nil {
 		return err
 	}
 
-	rest, err := o.cost(func() error { return pause(ctx, max(o.Duration, settleTime)) })
+	rest, err := o.cost(func() error { return pause.For(ctx, max(o.Duration, settleTime)) })
 	if err != nil {
 		return err
 	}
@@ -139,7 +140,7 @@ func (o *office) measure(ctx context.Context, r *Result) error {
 		}
 	}
 
-	memory, err := resident(o.env.Tree)
+	memory, err := o.env.Tree.Memory()
 	r.Office.PSSKiB = memory.Proportional >> 10
 	return err
 }
@@ -200,12 +201,12 @@ func (o *office) play(ctx context.Context, p officePhase) (events uint64, err er
 		events++
 
 		next = next.Add(time.Duration(rand.ExpFloat64() * mean))
-		if err := pause(ctx, min(time.Until(next), time.Until(end))); err != nil {
+		if err := pause.For(ctx, min(time.Until(next), time.Until(end))); err != nil {
 			return events, err
 		}
 	}
 
-	if err := pause(ctx, settleTime); err != nil {
+	if err := pause.For(ctx, settleTime); err != nil {
 		return events, err
 	}
 	waitFor(ctx, o.env.Drain, o.tally.settled) // a slow server's backlog belongs to this phase

@@ -2,10 +2,7 @@ package load
 
 import (
 	"bytes"
-	"crypto/sha1"
-	"encoding/base64"
 	"fmt"
-	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -23,19 +20,11 @@ const (
 	nsPositions  = "urn:xmpp:mds:displayed:0"
 )
 
-// officeFeatures are the features of a desk's client, sorted for their hash.
-var officeFeatures = slices.Sorted(slices.Values([]string{
+// officeCaps are the features of a desk's client.
+var officeCaps = client.NewCaps("urn:example:office", "pc", "",
 	"http://jabber.org/protocol/caps", nsDiscoInfo, nsChatStates, "urn:xmpp:receipts", "urn:xmpp:chat-markers:0",
-	nsPositions + "+notify", "urn:xmpp:bookmarks:1+notify", "urn:xmpp:avatar:metadata+notify",
-	"http://jabber.org/protocol/nick+notify",
-}))
-
-// officeCaps announces officeFeatures in each presence (XEP-0115).
-var officeCaps = func() string {
-	sum := sha1.Sum([]byte("client/pc//<" + strings.Join(officeFeatures, "<") + "<"))
-	return `<c xmlns='http://jabber.org/protocol/caps' hash='sha-1' node='urn:example:office' ver='` +
-		base64.StdEncoding.EncodeToString(sum[:]) + `'/>`
-}()
+	nsPositions+"+notify", "urn:xmpp:bookmarks:1+notify", "urn:xmpp:avatar:metadata+notify",
+	"http://jabber.org/protocol/nick+notify")
 
 var ackRequest = []byte(`<r xmlns='urn:xmpp:sm:3'/>`)
 
@@ -92,24 +81,13 @@ func (d *desk) receive(frame []byte) {
 }
 
 func (d *desk) receiveIQ(frame []byte) {
-	switch kind := attr(frame, "type"); {
-	case kind == "get" || kind == "set":
-		d.answer(frame)
+	switch {
+	case d.conn.Reply(frame, officeCaps):
 	case answersLogin(frame):
 		signal(d.answered)
 	default:
 		d.office.tally.count(gotAnswer)
 	}
-}
-
-// answer replies to a request of the server: with the client's features, or else with an empty result.
-func (d *desk) answer(frame []byte) {
-	payload := ""
-	if contains(frame, nsDiscoInfo) {
-		payload = `<query xmlns='` + nsDiscoInfo + `' node='` + attr(wire.Tag(frame, "query"), "node") + `'>` +
-			`<identity category='client' type='pc'/><feature var='` + strings.Join(officeFeatures, `'/><feature var='`) + `'/></query>`
-	}
-	_ = d.conn.Send(fmt.Appendf(nil, `<iq type='result' id='%s'%s>%s</iq>`, attr(frame, "id"), toAttr(attr(frame, "from")), payload))
 }
 
 func (d *desk) receivePresence(frame []byte) {
@@ -179,14 +157,6 @@ func hasStatusCode(frame []byte, code string) bool {
 func contains(frame []byte, text string) bool { return bytes.Contains(frame, []byte(text)) }
 
 func attr(frame []byte, name string) string { return string(wire.Attr(frame, name)) }
-
-// toAttr returns the attribute that addresses jid; "" for an empty one.
-func toAttr(jid string) string {
-	if jid == "" {
-		return ""
-	}
-	return ` to='` + jid + `'`
-}
 
 func bareJID(jid string) string {
 	bare, _, _ := strings.Cut(jid, "/")

@@ -58,7 +58,7 @@ func (d *desk) roomLine() {
 // statusChange sends a new presence to the contacts and to each room.
 func (d *desk) statusChange() {
 	shows := []string{"away", "dnd", "chat"}
-	content := fmt.Sprintf(`<show>%s</show><status>%s %s</status>%s`, shows[rand.N(len(shows))], statusText, d.id(""), officeCaps)
+	content := fmt.Sprintf(`<show>%s</show><status>%s %s</status>%s`, shows[rand.N(len(shows))], statusText, d.id(""), officeCaps.Element)
 
 	presences := []string{`<presence>` + content + `</presence>`}
 	for _, room := range d.rooms {

@@ -6,8 +6,10 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/target"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 const (
@@ -61,10 +63,10 @@ func (o *office) seat(users []target.User) (founders, others []*desk) {
 // logIn logs the founders in one at a time, so that no user meets a locked room, and measures the logins of the others.
 func (o *office) logIn(ctx context.Context, founders, others []*desk, day *Workday) error {
 	all := func(desks []*desk, workers int) error {
-		if err := parallel(workers, len(desks), func(i int) error { return desks[i].logIn(ctx) }); err != nil {
+		if err := pace.Parallel(ctx, workers, len(desks), func(i int) error { return desks[i].logIn(ctx) }); err != nil {
 			return err
 		}
-		return pause(ctx, settleTime)
+		return pause.For(ctx, settleTime)
 	}
 	if err := all(founders, 1); err != nil {
 		return err
@@ -95,7 +97,7 @@ func (d *desk) logIn(ctx context.Context) error {
 		request{"get", d.user.Domain, discoInfo},
 		request{"get", "", discoInfo},
 		request{"set", "", `<enable xmlns='urn:xmpp:carbons:2'/>`},
-		request{"get", "", `<query xmlns='jabber:iq:roster'/>`},
+		request{"get", "", client.RosterQuery},
 		request{"get", "", `<blocklist xmlns='urn:xmpp:blocking'/>`},
 		request{"get", "", `<vCard xmlns='vcard-temp'/>`},
 		items("urn:xmpp:bookmarks:1"),
@@ -106,11 +108,11 @@ func (d *desk) logIn(ctx context.Context) error {
 		return err
 	}
 
-	presences := []string{`<presence>` + officeCaps + `</presence>`}
+	presences := []string{`<presence>` + officeCaps.Element + `</presence>`}
 	var afterJoins []request
 	for _, room := range d.rooms {
 		presences = append(presences, `<presence to='`+room+`/`+d.user.Local+`'>`+
-			`<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x>`+officeCaps+`</presence>`)
+			`<x xmlns='http://jabber.org/protocol/muc'><history maxstanzas='0'/></x>`+officeCaps.Element+`</presence>`)
 		afterJoins = append(afterJoins, request{"get", room, discoInfo}, request{"set", room, lastPage})
 	}
 	d.send(presences...)
@@ -139,7 +141,7 @@ func (d *desk) connect(ctx context.Context) error {
 func (d *desk) ask(ctx context.Context, requests ...request) error {
 	var stanzas []string
 	for _, r := range requests {
-		stanzas = append(stanzas, fmt.Sprintf(`<iq type='%s' id='%s'%s>%s</iq>`, r.kind, d.id(loginPrefix), toAttr(r.to), r.payload))
+		stanzas = append(stanzas, string(client.IQ(r.kind, d.id(loginPrefix), r.to, r.payload)))
 	}
 
 	d.send(stanzas...)

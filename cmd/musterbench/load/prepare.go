@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
@@ -19,9 +20,9 @@ const befriendDeadline = 120 * time.Second
 
 // Prepare makes accounts and contacts through XMPP itself, so that it works for any server.
 type Prepare struct {
-	Users    int
-	Contacts int  // mutual, on a ring; 0: accounts only
-	Register bool // by in-band registration; otherwise the accounts must exist
+	Users    int  `help:"Accounts to make." default:"100" name:"count"`
+	Contacts int  `help:"Mutual contacts of each account, on a ring; an even number." default:"20"`
+	Register bool `help:"Register accounts in-band (XEP-0077); otherwise they must exist." default:"true" negatable:""`
 }
 
 // preparation is a running Prepare.
@@ -42,7 +43,7 @@ func (p Prepare) Run(ctx context.Context, e *Env) (Result, error) {
 		return r, err
 	}
 	if p.Register {
-		err := parallel(e.Workers, len(users), func(i int) error { return client.Register(ctx, e.options(i, nil), users[i]) })
+		err := pace.Parallel(ctx, e.Workers, len(users), func(i int) error { return client.Register(ctx, e.options(i, nil), users[i]) })
 		if err != nil {
 			return r, err
 		}
@@ -69,13 +70,13 @@ func (p Prepare) Run(ctx context.Context, e *Env) (Result, error) {
 
 // survey reads all rosters, to leave alone what is there.
 func (run *preparation) survey(ctx context.Context, e *Env) error {
-	return parallel(e.Workers, len(run.users), func(i int) error {
+	return pace.Parallel(ctx, e.Workers, len(run.users), func(i int) error {
 		conn, err := client.Login(ctx, e.options(i, nil), run.users[i])
 		if err != nil {
 			return err
 		}
 		defer conn.Logout(logoutTimeout)
-		roster, err := fetchRoster(conn, e.Options.Timeout)
+		roster, err := conn.Ask(e.Options.Timeout, "get", "", client.RosterQuery, nil)
 		if err != nil {
 			return err
 		}
@@ -109,7 +110,7 @@ func (run *preparation) befriend(ctx context.Context, e *Env) error {
 		return err
 	}
 	defer f.close()
-	err = parallel(e.Workers, len(run.users), func(i int) error {
+	err = pace.Parallel(ctx, e.Workers, len(run.users), func(i int) error {
 		for _, j := range target.Contacts(i, len(run.users), run.Contacts) {
 			jid := run.users[j].JID()
 			if _, ok := run.known[i].Load(jid); ok {

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
-	"muster/cmd/musterbench/stat"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
@@ -18,15 +18,16 @@ import (
 // Presence is fan-out: users with mutual contacts, all online, who change their
 // presence; an operation is one presence delivered to one contact.
 type Presence struct {
-	Users    int           // online
-	Ring     int           // accounts in the ring of contacts, as prepare or provision made it; 0: Users
-	Contacts int           // of each user on that ring
-	Active   int           // closed loop: changes under way at once, the users taking turns; 0: one for each user
-	Changes  int           // closed loop: of each user, the first not measured; 0: as many as the time allows. Servers limit them
-	Rate     float64       // open loop: changes per second over all; 0 means closed loop
-	Publish  bool          // the changes are items that each publishes for the contacts (XEP-0163), and not presence
-	Warmup   time.Duration // not measured; with Changes the first round is the warm-up
-	Duration time.Duration // measured; with Changes the longest
+	Users    int           `help:"Users online." default:"500" name:"online"`
+	Ring     int           `help:"Accounts in the ring of contacts; 0 is the users online."`
+	Contacts int           `help:"Mutual contacts of each user." default:"20"`
+	Active   int           `help:"Closed loop: changes under way; 0 is one for each user." default:"50"`
+	Changes  int           `help:"Changes of each user, the first of them not measured; 0 is as many as the time allows. Muster passes on 10 presence changes in 10 seconds." default:"${changes}"`
+	Rate     float64       `help:"Open loop: changes per second over all users."`
+	Warmup   time.Duration `help:"Time before measuring starts." default:"2s"`
+	Duration time.Duration `help:"Time measured; with --changes the longest." default:"10s"`
+
+	Publish bool `kong:"-"` // the changes are items that each user publishes (XEP-0163), and not presence
 }
 
 // watched is one user whose presence changes.
@@ -43,18 +44,13 @@ type watched struct {
 // fanout is a running Presence.
 type fanout struct {
 	Presence
-	epoch     time.Time
-	users     []*watched
-	contacts  [][]int
-	latency   *stat.Histogram
-	measuring atomic.Bool
-	stopping  atomic.Bool
-	started   atomic.Bool
-	turn      atomic.Int64 // changes begun in a closed loop
-	limit     atomic.Int64 // of turn
-	delivered atomic.Uint64
-	errors    atomic.Uint64
-	first     chan bool // the outcome of a user's first item
+	traffic
+	users    []*watched
+	contacts [][]int
+	started  atomic.Bool
+	turn     atomic.Int64 // changes begun in a closed loop
+	limit    atomic.Int64 // of turn
+	first    chan bool    // the outcome of a user's first item
 }
 
 func (p Presence) check() error {
@@ -76,7 +72,7 @@ func (p Presence) Run(ctx context.Context, e *Env) (Result, error) {
 	if err := p.check(); err != nil {
 		return r, err
 	}
-	run := &fanout{Presence: p, epoch: time.Now(), latency: new(stat.Histogram), first: make(chan bool, 1)}
+	run := &fanout{Presence: p, epoch: time.Now(), first: make(chan bool, 1)}
 	for i := range p.Users {
 		ring := target.Contacts(i, p.Ring, p.Contacts)
 		online := slices.DeleteFunc(ring, func(j int) bool { return j >= p.Users })
@@ -98,15 +94,13 @@ func (p Presence) Run(ctx context.Context, e *Env) (Result, error) {
 	}
 	run.started.Store(true)
 	done := run.drive(ctx)
-	err = run.measure(ctx, e, &r)
+	err = run.measureChanges(ctx, e, &r)
 	run.stopping.Store(true)
 	done.Wait()
 	if err != nil {
 		return r, err
 	}
-	waitFor(ctx, e.Drain, func() bool { return run.missing() == 0 })
-	r.Errors = run.errors.Load() + run.missing() + f.ended.Load()
-	r.Latency = run.latency.Latency()
+	run.finish(ctx, e, f, &r, run.missing)
 	if run.delivered.Load() == 0 {
 		return r, fault.New(fault.NotFound, "load.presence", "", "no "+r.Unit+": have the users each other as contacts? (musterbench prepare)")
 	}
@@ -122,30 +116,20 @@ func (run *fanout) names(users []target.User, i int) []string {
 	return names
 }
 
-// measure waits for the warm-up, then reads the server until all is delivered or the time is over.
-func (run *fanout) measure(ctx context.Context, e *Env, r *Result) error {
-	counted := run.Changes > 0 && run.Rate == 0
-	if counted {
-		waitFor(ctx, run.Duration, run.finished)
-	} else if err := pause(ctx, run.Warmup); err != nil {
-		return err
+// measureChanges measures for the duration or, with a number of changes, the rounds after the first.
+func (run *fanout) measureChanges(ctx context.Context, e *Env, r *Result) error {
+	if run.Changes == 0 || run.Rate > 0 {
+		return run.measureFor(ctx, e, r, run.Warmup, run.Duration)
 	}
-	m, err := begin(e.Tree, &run.delivered)
-	if err != nil {
-		return err
-	}
-	run.measuring.Store(true)
-	if counted {
+
+	waitFor(ctx, run.Duration, run.finished)
+	return run.measure(e, r, func() error {
 		run.limit.Store(int64(run.Changes) * int64(len(run.users)))
 		run.turn.Store(int64(len(run.users)))
 		run.loop()
-	}
-	waitFor(ctx, run.Duration, run.finished)
-	run.measuring.Store(false)
-	if err := ctx.Err(); err != nil {
-		return fault.Wrap(err, fault.Timeout, "load.presence", "")
-	}
-	return m.end(r)
+		waitFor(ctx, run.Duration, run.finished)
+		return ctx.Err()
+	})
 }
 
 // finished reports whether as many changes as may be have been made and delivered.
@@ -168,7 +152,6 @@ func (p Presence) announcement() ([]byte, int) {
 func (run *fanout) drive(ctx context.Context) *sync.WaitGroup {
 	wg := new(sync.WaitGroup)
 	if run.Rate > 0 {
-		run.limit.Store(math.MaxInt64)
 		wg.Go(func() { run.schedule(ctx) })
 		return wg
 	}
@@ -200,14 +183,11 @@ func (run *fanout) next() {
 
 // schedule changes presence at the moments that the rate sets.
 func (run *fanout) schedule(ctx context.Context) {
-	interval := time.Duration(float64(time.Second) / run.Rate)
-	due := time.Since(run.epoch)
-	for i := 0; !run.stopping.Load(); i++ {
-		if pause(ctx, due-time.Since(run.epoch)) != nil {
+	for i, due := range pace.At(ctx, run.Rate) {
+		if run.stopping.Load() {
 			return
 		}
-		run.change(i%len(run.users), due)
-		due += interval
+		run.change(i%len(run.users), due.Sub(run.epoch))
 	}
 }
 
@@ -247,10 +227,7 @@ func (run *fanout) receive(i int, _ *client.Conn, frame []byte) {
 		run.errors.Add(1)
 		return
 	}
-	if run.measuring.Load() {
-		run.latency.Record(time.Since(run.epoch) - m.sent)
-	}
-	run.delivered.Add(1)
+	run.deliver(m)
 	sender := run.users[m.sender]
 	if sender.missing.Add(-1) != 0 || run.Rate > 0 {
 		return

@@ -2,77 +2,67 @@ package load
 
 import (
 	"context"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/stat"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 )
 
-// probe is a session that writes to itself at a steady rate, to see what others' load does to its messages.
-type probe struct {
-	user   target.User
-	run    *herd
-	conn   *client.Conn
-	epoch  time.Time
-	sent   atomic.Uint64
-	got    atomic.Uint64
-	cancel context.CancelFunc
+const probeRate = 10 // messages per second of each probe
+
+// probes are sessions that write to themselves, to show what another load does to their messages.
+type probes struct {
+	fleet
+	number    int // of this run, in the marks
+	epoch     time.Time
+	sent, got atomic.Uint64
+	latency   atomic.Pointer[stat.Histogram] // since the last turn
 }
 
-// openProbes logs the probes in, at the nodes that stay, and starts their clocks.
-func (run *herd) openProbes(ctx context.Context) error {
-	return parallel(run.env.Workers, len(run.probes), func(i int) error {
-		p := run.probes[i]
-		conn, err := client.Login(ctx, run.options(i, run.others[i%len(run.others)]), p.user)
+// openProbes logs users in at the given nodes. They write until ctx ends. The caller closes the probes, even after an
+// error.
+func (e *Env) openProbes(ctx context.Context, users []target.User, nodes []target.Node) (*probes, error) {
+	p := &probes{conns: make([]*client.Conn, len(users)), number: rand.N(1_000_000), epoch: time.Now()}
+	p.latency.Store(new(stat.Histogram))
+
+	return p, pace.Parallel(ctx, e.Workers, len(users), func(i int) error {
+		conn, err := client.Login(ctx, e.optionsAt(i, nodes[i%len(nodes)]), users[i])
 		if err != nil {
 			return err
 		}
-		ctx, cancel := context.WithCancel(ctx)
-		p.conn, p.epoch, p.cancel = conn, time.Now(), cancel
-		run.open.Go(func() { _ = conn.Serve(p.receive) })
-		run.open.Go(func() { p.write(ctx) })
+		p.serve(i, conn, p.receive)
+		p.wg.Go(func() { p.write(ctx, conn) })
 		return conn.Send(available)
 	})
 }
 
-// write sends a message in each interval; one that cannot be sent in time is sent late and counts from when it was due.
-func (p *probe) write(ctx context.Context) {
-	head := []byte(`<message type='chat' to='` + p.conn.JID + `'><body>`)
-	mine := slices.Concat(head, make([]byte, markSize), []byte(`</body></message>`))
-	for due := time.Now(); ; due = due.Add(probeEvery) {
-		if pause(ctx, time.Until(due)) != nil {
-			return
-		}
-		mark{sent: due.Sub(p.epoch), sequence: p.sent.Add(1), sender: p.run.number}.put(mine[len(head):])
-		if p.conn.Send(mine) != nil {
+// write sends until the connection is closed. A message that leaves late counts from when it was due.
+func (p *probes) write(ctx context.Context, conn *client.Conn) {
+	head := []byte(`<message type='chat' to='` + conn.JID + `'><body>`)
+	stanza := slices.Concat(head, make([]byte, markSize), []byte(`</body></message>`))
+	for _, due := range pace.At(ctx, probeRate) {
+		mark{sent: due.Sub(p.epoch), sequence: p.sent.Add(1), sender: p.number}.put(stanza[len(head):])
+		if conn.Send(stanza) != nil {
 			return
 		}
 	}
 }
 
-func (p *probe) receive(frame []byte) {
-	if !wire.Named(frame, "message") || string(wire.Attr(frame, "type")) == "error" {
-		pong(p.conn, frame)
+func (p *probes) receive(_ int, _ *client.Conn, frame []byte) {
+	if !wire.Named(frame, "message") || attr(frame, "type") == "error" {
 		return
 	}
-	if m, ok := findMark(frame); ok && m.sender == p.run.number { // not what an earlier run left
+	if m, ok := findMark(frame); ok && m.sender == p.number { // not what an earlier run left
 		p.got.Add(1)
-		p.run.latency.Load().Record(time.Since(p.epoch) - m.sent)
+		p.latency.Load().Record(time.Since(p.epoch) - m.sent)
 	}
 }
 
-func (p *probe) stop() {
-	if p.conn != nil {
-		p.cancel()
-		_ = p.conn.Close()
-	}
-}
-
-// turnProbes returns the latency of all probes since the last call.
-func (run *herd) turnProbes() stat.Latency {
-	return run.latency.Swap(new(stat.Histogram)).Latency()
-}
+// turn returns the latency of the messages since the last call.
+func (p *probes) turn() stat.Latency { return p.latency.Swap(new(stat.Histogram)).Latency() }

@@ -2,9 +2,7 @@ package load
 
 import (
 	"context"
-	"crypto/tls"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"sync"
@@ -13,18 +11,18 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/proc"
 	"muster/cmd/musterbench/stat"
 	"muster/cmd/musterbench/target"
-	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // Bounds and times of a herd.
 const (
-	maxHerd    = 100_000
-	probeEvery = 100 * time.Millisecond // a probe writes to itself
-	probeFor   = 3 * time.Second        // before the break, for comparison
+	maxHerd  = 100_000
+	probeFor = 3 * time.Second // before the break, for comparison
 )
 
 // Break is how a herd loses its connections.
@@ -39,12 +37,12 @@ const (
 
 // Herd opens sessions on one node, breaks their connections all at once, and lets all clients come back at the other nodes.
 type Herd struct {
-	Sessions int
-	At       string        // node that has the sessions; "" is the first
-	Break    Break         //
-	Anew     bool          // log in anew, as the Env's flow has it, with contacts and presence; else resume (XEP-0198)
-	Probes   int           // sessions on the other nodes that write to themselves all the while: what the herd does to others
-	Patience time.Duration // for a client to be back; for Wait also until the connections break
+	Sessions int           `help:"Sessions, each of another account." default:"500"`
+	At       string        `help:"Node that has them (default: the first of the cluster file)." placeholder:"NODE"`
+	Break    Break         `help:"How they lose their connections: kill -9 of the node's process, clients that drop theirs, or wait for somebody else to do something." enum:"kill,drop,wait" default:"drop"`
+	Anew     bool          `help:"Log in anew, by the flow given, with contacts and presence; without it the clients resume their streams (flow classic or token)."`
+	Probes   int           `help:"Sessions at the other nodes that write to themselves ten times a second: what the herd does to others." default:"10"`
+	Patience time.Duration `help:"Time for all to be back; a client that is not is stuck." default:"60s"`
 }
 
 // Return says how a herd came back.
@@ -63,77 +61,60 @@ type Return struct {
 	Lost    uint64       `json:"probes_waiting"` // messages of probes that did not come back
 }
 
-// member is a client of the herd.
-type member struct {
-	user    target.User
-	conn    *client.Conn
-	id      string        // for resumption
-	handled atomic.Uint32 // stanzas since it was given
-	broken  chan struct{} // closed when the first connection is lost
-}
-
 // herd is a running Herd.
 type herd struct {
 	Herd
 	env     *Env
 	at      target.Node
 	others  []target.Node
-	members []member
-	probes  []*probe
-	open    sync.WaitGroup // readers
-	epoch   time.Time
+	users   []target.User // of the members, and then of the probes
+	members []*member
 
-	mu   sync.Mutex
-	back []time.Duration // when clients were back, after the break
-	r    Return
-	done atomic.Uint64
-
-	number  int                            // of this run, in the probes' messages
-	latency atomic.Pointer[stat.Histogram] // of the probes' messages, since it was last asked for
-	why     atomic.Pointer[error]          // why the first attempt failed
+	broken atomic.Pointer[time.Time] // when the connections broke
+	back   atomic.Uint64             // members
+	why    atomic.Pointer[error]     // why the first attempt failed
 }
 
 // Run opens the sessions, breaks their connections and measures the return. One operation is a client that is back.
 func (h Herd) Run(ctx context.Context, e *Env) (Result, error) {
-	r := Result{Scenario: "herd", Unit: "clients back", Sessions: h.Sessions}
+	r := Result{Scenario: "herd", Unit: "clients back", Sessions: h.Sessions, Herd: new(Return)}
 	run, err := h.prepare(e)
 	if err != nil {
 		return r, err
 	}
-	defer run.close()
-	if err := parallel(e.Workers, h.Sessions, func(i int) error { return run.arrive(ctx, i) }); err != nil {
+
+	defer run.logOut()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	if err := pace.Parallel(ctx, e.Workers, h.Sessions, func(i int) error { return run.addMember(ctx, i) }); err != nil {
 		return r, err
 	}
-	if err := run.openProbes(ctx); err != nil {
-		return r, err
-	}
-	e.Log.Info("sessions_open", "sessions", h.Sessions, "node", run.at.Name)
-	if err := pause(ctx, probeFor); err != nil {
-		return r, err
-	}
-	run.r.Before = run.turnProbes()
-	tree := run.survivors()
-	m, err := begin(tree, &run.done)
+	probes, err := e.openProbes(ctx, run.users[h.Sessions:], run.others)
+	defer probes.close()
 	if err != nil {
 		return r, err
 	}
-	if err := run.breakAll(ctx); err != nil {
+
+	e.Log.Info("sessions_open", "sessions", h.Sessions, "node", run.at.Name)
+	if err := pause.For(ctx, probeFor); err != nil {
 		return r, err
 	}
-	run.comeBack(ctx)
-	if err := m.end(&r); err != nil {
+	r.Herd.Before = probes.turn()
+	if err := run.measure(ctx, &r); err != nil {
 		return r, err
 	}
+
+	r.Herd.During, r.Herd.Lost = probes.turn(), probes.sent.Load()-probes.got.Load()
 	run.report(&r)
 	if why := run.why.Load(); why != nil {
-		e.Log.Warn("attempts_failed", "failed", run.r.Retries, "first", *why)
+		e.Log.Warn("attempts_failed", "failed", r.Herd.Retries, "first", *why)
 	}
 	return r, ctx.Err()
 }
 
 // prepare checks the request and picks the nodes.
 func (h Herd) prepare(e *Env) (*herd, error) {
-	run := &herd{Herd: h, env: e, number: rand.N(1_000_000), members: make([]member, max(0, min(h.Sessions, maxHerd)))}
+	run := &herd{Herd: h, env: e}
 	for _, n := range e.Target.Nodes {
 		if run.at.Name == "" && (h.At == "" || n.Name == h.At) {
 			run.at = n
@@ -156,13 +137,7 @@ func (h Herd) prepare(e *Env) (*herd, error) {
 	case e.isRelay():
 		return nil, fault.New(fault.BadRequest, "load.herd", "transport", "a relay knows no sessions")
 	}
-	for i := range run.members {
-		run.members[i].user, run.members[i].broken = users[i], make(chan struct{})
-	}
-	for _, u := range users[h.Sessions:] {
-		run.probes = append(run.probes, &probe{user: u, run: run})
-	}
-	run.latency.Store(new(stat.Histogram))
+	run.users, run.members = users, make([]*member, h.Sessions)
 	return run, nil
 }
 
@@ -180,173 +155,58 @@ func (run *herd) survivors() *proc.Tree {
 	return proc.New("/proc", pids...)
 }
 
-// options returns how client i connects to a node.
-func (run *herd) options(i int, n target.Node) client.Options {
-	o := run.env.options(i, nil)
-	o.Address = run.env.address(n)
-	return o
-}
-
-// arrive opens the session of client i.
-func (run *herd) arrive(ctx context.Context, i int) error {
-	m := &run.members[i]
-	conn, err := client.Login(ctx, run.options(i, run.at), m.user)
+// measure breaks the connections, and reads the servers until all members are back or the time is over.
+func (run *herd) measure(ctx context.Context, r *Result) error {
+	m, err := begin(run.survivors(), &run.back)
 	if err != nil {
 		return err
 	}
-	if !run.Anew {
-		if m.id, err = conn.Enable(); err != nil {
-			_ = conn.Close()
-			return err
-		}
+	if err := run.breakAll(ctx); err != nil {
+		return err
 	}
-	m.conn = conn
-	run.serve(m, conn, m.broken)
-	return settle(conn)
-}
 
-// settle does what a client does when it has a session: asks for the contacts and becomes available.
-func settle(conn *client.Conn) error { return conn.Send(slices.Concat(rosterGet, available)) }
-
-// serve reads a client's connection until it ends.
-func (run *herd) serve(m *member, conn *client.Conn, ended chan struct{}) {
-	run.open.Go(func() {
-		_ = conn.Serve(func(frame []byte) {
-			if wire.Named(frame, "presence") || wire.Named(frame, "iq") || wire.Named(frame, "message") {
-				m.handled.Add(1)
-				pong(conn, frame)
-			}
-		})
-		if ended != nil {
-			close(ended)
-		}
-	})
+	allBack := func() bool { return run.back.Load() == uint64(run.Sessions) }
+	waitFor(ctx, run.Patience-time.Since(*run.broken.Load()), allBack)
+	return m.end(r)
 }
 
 // breakAll ends the connections. The clock starts here.
 func (run *herd) breakAll(ctx context.Context) error {
-	run.epoch = time.Now()
 	switch run.Break {
 	case Kill:
-		if err := syscall.Kill(run.at.PID, syscall.SIGKILL); err != nil {
-			return fault.Wrap(err, fault.Unavailable, "load.herd", run.at.Name)
-		}
+		run.broken.Store(new(time.Now()))
+		return fault.Wrap(syscall.Kill(run.at.PID, syscall.SIGKILL), fault.Unavailable, "load.herd", run.at.Name)
 	case Drop:
-		for i := range run.members {
-			abort(run.members[i].conn)
+		run.broken.Store(new(time.Now()))
+		for _, m := range run.members {
+			m.drop()
 		}
 	default:
 		run.env.Log.Info("break_the_connections", "node", run.at.Name, "within", run.Patience)
-		select {
-		case <-run.members[0].broken:
-		case <-ctx.Done():
-		case <-time.After(run.Patience):
+		if !waitFor(ctx, run.Patience, func() bool { return run.broken.Load() != nil }) {
 			return fault.New(fault.Timeout, "load.herd", run.at.Name, "the connections did not break")
 		}
-		run.epoch = time.Now()
 	}
 	return nil
 }
 
-// abort closes a connection without the end of its stream.
-func abort(conn *client.Conn) {
-	if secured, ok := conn.Conn.(*tls.Conn); ok {
-		_ = secured.NetConn().Close()
-		return
-	}
-	_ = conn.Close()
-}
-
-// comeBack lets all clients come back, each as soon as it has lost its connection, and waits for them.
-func (run *herd) comeBack(ctx context.Context) {
-	ctx, cancel := context.WithDeadline(ctx, run.epoch.Add(run.Patience))
-	defer cancel()
-	var all sync.WaitGroup
-	for i := range run.members {
-		all.Go(func() {
-			select {
-			case <-run.members[i].broken:
-				run.again(ctx, i)
-			case <-ctx.Done():
-				run.book(func(r *Return) { r.Stuck++ })
-			}
-		})
-	}
-	all.Wait()
-}
-
-// again tries the other nodes in turn until client i is back.
-func (run *herd) again(ctx context.Context, i int) {
-	m, anew, backoff := &run.members[i], run.Anew, client.Backoff{}
-	for attempt := i; ; attempt++ {
-		conn, err := run.attempt(ctx, i, run.others[attempt%len(run.others)], anew)
-		if err == nil {
-			run.book(func(r *Return) {
-				if run.back = append(run.back, time.Since(run.epoch)); anew {
-					r.Anew++
-				} else {
-					r.Resumed++
-				}
-			})
-			run.done.Add(1)
-			m.conn = conn
-			run.serve(m, conn, nil)
-			return
-		}
-		run.why.CompareAndSwap(nil, &err)
-		if fault.Is(err, fault.NotFound) && !anew {
-			anew = true
-			run.book(func(r *Return) { r.Gone++ })
-			continue
-		}
-		run.book(func(r *Return) { r.Retries++ })
-		if pause(ctx, backoff.Next()) != nil {
-			run.book(func(r *Return) { r.Stuck++ })
-			return
-		}
-	}
-}
-
-func (run *herd) attempt(ctx context.Context, i int, n target.Node, anew bool) (*client.Conn, error) {
-	m, o := &run.members[i], run.options(i, n)
-	if !anew {
-		return client.Resume(ctx, o, m.user, m.id, m.handled.Load())
-	}
-	conn, err := client.Login(ctx, o, m.user)
-	if err != nil {
-		return nil, err
-	}
-	if _, err = fetchRoster(conn, o.Timeout); err == nil {
-		err = conn.Send(available)
-	}
-	if err != nil {
-		_ = conn.Close()
-		return nil, err
-	}
-	return conn, nil
-}
-
-func (run *herd) book(fn func(*Return)) {
-	run.mu.Lock()
-	defer run.mu.Unlock()
-	fn(&run.r)
-}
-
 // report fills in the result. The rate is that of the time between the break and the last client.
 func (run *herd) report(r *Result) {
-	run.r.During = run.turnProbes()
-	for _, p := range run.probes {
-		run.r.Lost += p.sent.Load() - p.got.Load()
+	h := r.Herd
+	var times []time.Duration
+	for _, m := range run.members {
+		if back := m.account(h); !back.IsZero() {
+			times = append(times, back.Sub(*run.broken.Load()))
+		}
 	}
-	slices.Sort(run.back)
-	if n := len(run.back); n > 0 {
-		run.r.First, run.r.Median, run.r.Last = run.back[0].Seconds(), run.back[n/2].Seconds(), run.back[n-1].Seconds()
-		r.Seconds = run.r.Last
-		r.Rate = float64(n) / r.Seconds
+
+	slices.Sort(times)
+	if n := len(times); n > 0 {
+		h.First, h.Median, h.Last = times[0].Seconds(), times[n/2].Seconds(), times[n-1].Seconds()
+		r.Seconds, r.Rate = h.Last, float64(n)/h.Last
 	}
-	run.r.Best = bestSecond(run.back)
-	r.Errors = run.r.Gone + run.r.Stuck
-	r.Herd = &run.r
+	h.Best = bestSecond(times)
+	r.Errors = h.Gone + h.Stuck
 }
 
 // bestSecond returns the most times within one second; times are sorted.
@@ -361,22 +221,14 @@ func bestSecond(times []time.Duration) int {
 	return best
 }
 
-func (run *herd) close() {
-	for _, p := range run.probes {
-		p.stop()
-	}
+func (run *herd) logOut() {
 	var all sync.WaitGroup
-	for i := range run.members {
-		if conn := run.members[i].conn; conn != nil {
-			all.Go(func() {
-				_ = conn.SetWriteDeadline(time.Now().Add(time.Second))
-				_ = conn.Send([]byte(`</stream:stream>`))
-				_ = conn.Close()
-			})
+	for _, m := range run.members {
+		if m != nil {
+			all.Go(m.Stop)
 		}
 	}
 	all.Wait()
-	run.open.Wait()
 }
 
 // String renders the return for a person.

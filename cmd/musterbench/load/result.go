@@ -84,9 +84,7 @@ type meter struct {
 func begin(tree *proc.Tree, ops *atomic.Uint64) (*meter, error) {
 	m := &meter{tree: tree, ops: ops, begun: time.Now(), count: ops.Load()}
 	var err error
-	if !tree.Empty() {
-		m.cpu, err = tree.CPU()
-	}
+	m.cpu, err = tree.CPU()
 	return m, err
 }
 
@@ -95,9 +93,6 @@ func (m *meter) end(r *Result) error {
 	r.Operations = m.ops.Load() - m.count
 	r.Seconds = time.Since(m.begun).Seconds()
 	r.Rate = float64(r.Operations) / r.Seconds
-	if m.tree.Empty() {
-		return nil
-	}
 	cpu, err := m.tree.CPU()
 	if err != nil {
 		return err

@@ -11,8 +11,7 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
-	"muster/cmd/musterbench/proc"
-	"muster/cmd/musterbench/stat"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/wire"
 	"muster/internal/fault"
 )
@@ -20,15 +19,15 @@ import (
 // Rooms is talk in rooms (XEP-0045): in each somebody speaks as soon as all have
 // heard what was said last. An operation is a message that reached one occupant.
 type Rooms struct {
-	Rooms      int
-	Occupants  int           // of each room
-	People     int           // who fill the rooms, each of them several; 0: everybody is in one
-	Persistent int           // rooms that stay when they are empty
-	Active     int           // rooms in which people talk; 0: all
-	Size       int           // of a message stanza on the wire, in bytes
-	Service    string        // where the rooms are; "": conference. and the users' domain
-	Warmup     time.Duration // not measured
-	Duration   time.Duration // measured
+	Rooms      int           `help:"Rooms." default:"10"`
+	Occupants  int           `help:"People in each room." default:"25"`
+	People     int           `help:"Users who fill the rooms, each of them several; 0: everybody is in one."`
+	Persistent int           `help:"Rooms that stay when they are empty."`
+	Active     int           `help:"Rooms in which people talk; 0 is all."`
+	Size       int           `help:"Bytes of a message stanza on the wire." default:"300"`
+	Service    string        `help:"Where the rooms are; conference. and the users' domain if it is not given." placeholder:"DOMAIN"`
+	Warmup     time.Duration `help:"Time before measuring starts." default:"2s"`
+	Duration   time.Duration `help:"Time measured." default:"10s"`
 }
 
 // entryTime is how long it may take until all are in their rooms.
@@ -51,15 +50,10 @@ type hall struct {
 // talk is a running Rooms.
 type talk struct {
 	Rooms
-	log       *slog.Logger
-	epoch     time.Time
-	halls     []*hall
-	inside    atomic.Int64
-	latency   *stat.Histogram
-	measuring atomic.Bool
-	stopping  atomic.Bool
-	delivered atomic.Uint64
-	errors    atomic.Uint64
+	traffic
+	log    *slog.Logger
+	halls  []*hall
+	inside atomic.Int64
 }
 
 func (r Rooms) check(e *Env) error {
@@ -94,7 +88,7 @@ func (r Rooms) Run(ctx context.Context, e *Env) (Result, error) {
 	if r.Service == "" {
 		r.Service = "conference." + users[0].Domain
 	}
-	run := &talk{Rooms: r, log: e.Log, epoch: time.Now(), latency: new(stat.Histogram)}
+	run := &talk{Rooms: r, log: e.Log, epoch: time.Now()}
 	tag := fmt.Sprintf("%x", time.Now().UnixMilli()) // rooms of an earlier run may be there still
 	for i := range r.Rooms {
 		h := &hall{name: fmt.Sprintf("bench%s-%d@%s", tag, i, r.Service), made: make(chan struct{}),
@@ -117,23 +111,18 @@ func (r Rooms) Run(ctx context.Context, e *Env) (Result, error) {
 	for i := range r.Active {
 		run.speak(i)
 	}
-	err = run.measure(ctx, e, &result)
+	err = run.measureFor(ctx, e, &result, r.Warmup, r.Duration)
 	run.stopping.Store(true)
 	if err != nil {
 		return result, err
 	}
-	waitFor(ctx, e.Drain, func() bool { return run.missing() == 0 })
-	if n := run.missing(); n > 0 {
-		e.Log.Warn("not_delivered", "messages", n)
-	}
-	result.Errors = run.errors.Load() + run.missing() + f.ended.Load()
-	result.Latency = run.latency.Latency()
+	run.finish(ctx, e, f, &result, run.missing)
 	return result, nil
 }
 
 // fill has everybody enter, and notes what that costs.
 func (run *talk) fill(ctx context.Context, e *Env, f *fleet, r *Result) error {
-	before, err := resident(e.Tree)
+	before, err := e.Tree.Memory()
 	if err != nil {
 		return err
 	}
@@ -147,7 +136,7 @@ func (run *talk) fill(ctx context.Context, e *Env, f *fleet, r *Result) error {
 		}
 	}
 	total := run.Rooms.Rooms * run.Occupants
-	err = parallel(e.Workers, total, func(i int) error {
+	err = pace.Parallel(ctx, e.Workers, total, func(i int) error {
 		h, j := run.halls[i/run.Occupants], i%run.Occupants
 		if j > 0 {
 			select {
@@ -173,35 +162,11 @@ func (run *talk) fill(ctx context.Context, e *Env, f *fleet, r *Result) error {
 		return err
 	}
 	r.Entry = &Entry{Seconds: took.Seconds(), CPUMicros: cost.CPUSeconds * 1e6 / float64(total)}
-	after, err := resident(e.Tree)
+	after, err := e.Tree.Memory()
 	if err == nil && !e.Tree.Empty() {
 		r.Memory = footprint(before, after, len(f.conns))
 	}
 	return err
-}
-
-func resident(tree *proc.Tree) (m proc.Memory, err error) {
-	if !tree.Empty() {
-		m, err = tree.Memory()
-	}
-	return m, err
-}
-
-// measure waits for the warm-up, then reads the server over the measured time.
-func (run *talk) measure(ctx context.Context, e *Env, r *Result) error {
-	if err := pause(ctx, run.Warmup); err != nil {
-		return err
-	}
-	m, err := begin(e.Tree, &run.delivered)
-	if err != nil {
-		return err
-	}
-	run.measuring.Store(true)
-	if err := pause(ctx, run.Duration); err != nil {
-		return err
-	}
-	run.measuring.Store(false)
-	return m.end(r)
 }
 
 // speak sends the next message of a room; its occupants take turns.
@@ -239,7 +204,7 @@ func (run *talk) receive(i int, conn *client.Conn, frame []byte) {
 	case string(wire.Attr(frame, "type")) == "error":
 		run.fail("refused", frame)
 	case wire.Named(frame, "presence"):
-		if (bytes.Contains(frame, []byte("'110'")) || bytes.Contains(frame, []byte(`"110"`))) && h.inside[occupant].CompareAndSwap(false, true) {
+		if hasStatusCode(frame, "110") && h.inside[occupant].CompareAndSwap(false, true) {
 			run.inside.Add(1)
 			if occupant == 0 { // a new room waits until its founder says how it is to be
 				_ = conn.Send(run.setUp(room))
@@ -280,10 +245,7 @@ func (run *talk) hear(room, occupant int, frame []byte) {
 		return
 	}
 	h.heard[occupant]++
-	if run.measuring.Load() {
-		run.latency.Record(time.Since(run.epoch) - m.sent)
-	}
-	run.delivered.Add(1)
+	run.deliver(m)
 	if h.left.Add(-1) == 0 && !run.stopping.Load() {
 		run.speak(room)
 	}

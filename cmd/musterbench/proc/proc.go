@@ -92,6 +92,9 @@ type status struct {
 
 // each calls visit for each process of the tree.
 func (t *Tree) each(visit func(status) error) error {
+	if t.Empty() {
+		return nil
+	}
 	all, err := t.processes()
 	if err != nil {
 		return err

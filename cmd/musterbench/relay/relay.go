@@ -7,19 +7,14 @@ package relay
 import (
 	"bufio"
 	"context"
-	"crypto/ecdsa"
-	"crypto/elliptic"
-	"crypto/rand"
 	"crypto/tls"
-	"crypto/x509"
-	"crypto/x509/pkix"
-	"math/big"
 	"net"
 	"strings"
 	"sync"
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/security/certs"
 )
 
 // Limits on what a client can make the relay hold.
@@ -40,11 +35,16 @@ type Server struct {
 
 // New returns a relay with a certificate of its own making (ECDSA P-256, as the measured servers use).
 func New(domain string) (*Server, error) {
-	cert, err := selfSigned(domain)
+	ca, err := certs.NewCA("musterbench relay", time.Now())
 	if err != nil {
-		return nil, fault.Wrap(err, fault.Internal, "relay.new", domain)
+		return nil, err
 	}
-	config := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{cert}, NextProtos: []string{"xmpp-client"}}
+	cert, err := ca.IssueSource(time.Now(), domain)
+	if err != nil {
+		return nil, err
+	}
+
+	config := &tls.Config{MinVersion: tls.VersionTLS13, Certificates: []tls.Certificate{*cert.Certificate()}, NextProtos: []string{"xmpp-client"}}
 	return &Server{config: config, conns: make(map[string]net.Conn)}, nil
 }
 
@@ -137,22 +137,4 @@ func (s *Server) closeAll() {
 	for _, conn := range s.conns {
 		_ = conn.Close()
 	}
-}
-
-// selfSigned makes a certificate that lasts as long as a benchmark can.
-func selfSigned(domain string) (tls.Certificate, error) {
-	key, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	now := time.Now()
-	template := &x509.Certificate{
-		SerialNumber: big.NewInt(now.UnixNano()), Subject: pkix.Name{CommonName: domain}, DNSNames: []string{domain},
-		NotBefore: now.Add(-time.Hour), NotAfter: now.Add(48 * time.Hour), KeyUsage: x509.KeyUsageDigitalSignature,
-	}
-	der, err := x509.CreateCertificate(rand.Reader, template, template, key.Public(), key)
-	if err != nil {
-		return tls.Certificate{}, err
-	}
-	return tls.Certificate{Certificate: [][]byte{der}, PrivateKey: key}, nil
 }

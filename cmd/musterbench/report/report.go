@@ -12,6 +12,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 
 	"muster/cmd/musterbench/load"
@@ -108,14 +109,11 @@ func eventCPU(phase string) func(load.Result) float64 {
 // that comes later.
 func Markdown(w io.Writer, results []load.Result, baselines []string) error {
 	columns := columnsOf(labelsOf(results), baselines)
-	var line strings.Builder
-	line.WriteString("| figure | unit | runs |")
-	rule := "|---|---|---|"
+	var titles []string
 	for _, c := range columns {
-		line.WriteString(" " + c.title() + " |")
-		rule += "---:|"
+		titles = append(titles, c.title())
 	}
-	if _, err := fmt.Fprintln(w, line.String()+"\n"+rule); err != nil {
+	if _, err := fmt.Fprintf(w, "| figure | unit | runs | %s |\n|---|---|---|%s\n", strings.Join(titles, " | "), strings.Repeat("---:|", len(columns))); err != nil {
 		return fault.Wrap(err, fault.Unavailable, "report.write", "")
 	}
 	for _, m := range measures {
@@ -137,16 +135,15 @@ func (m measure) row(w io.Writer, results []load.Result, columns []column) error
 	if runs == 0 {
 		return nil
 	}
-	var line strings.Builder
-	line.WriteString(fmt.Sprintf("| %s | %s | %d |", m.name, m.unit, runs))
+	cells := []string{m.name, m.unit, strconv.Itoa(runs)}
 	for _, c := range columns {
 		if c.base == "" {
-			line.WriteString(" " + number(medians[c.label]) + " |")
+			cells = append(cells, number(medians[c.label]))
 		} else {
-			line.WriteString(" " + ratio(medians[c.label], medians[c.base]) + " |")
+			cells = append(cells, ratio(medians[c.label], medians[c.base]))
 		}
 	}
-	_, err := fmt.Fprintln(w, line.String())
+	_, err := fmt.Fprintf(w, "| %s |\n", strings.Join(cells, " | "))
 	return err
 }
 

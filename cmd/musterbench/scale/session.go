@@ -3,7 +3,6 @@ package scale
 import (
 	"bytes"
 	"context"
-	"fmt"
 	"maps"
 	"math/rand/v2"
 	"strings"
@@ -11,7 +10,6 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
-	"muster/cmd/musterbench/resuming"
 	"muster/cmd/musterbench/wire"
 )
 
@@ -29,7 +27,7 @@ const (
 
 // session is a user's client.
 type session struct {
-	resuming.Client
+	client.Session
 	pool *pool
 	user int
 
@@ -53,7 +51,7 @@ type session struct {
 
 func newSession(p *pool, user int) *session {
 	s := &session{pool: p, user: user, rooms: map[string]*occupant{}}
-	s.Options = resuming.Options{Owner: s, JID: account(user).JID(), Ledger: p.ledger, SetupTimeout: loginTimeout, WriteTimeout: writeTimeout}
+	s.SessionOptions = client.SessionOptions{Owner: s, JID: account(user).JID(), Ledger: p.ledger, SetupTimeout: loginTimeout, WriteTimeout: writeTimeout}
 	page := p.config.page()
 	if page != nil {
 		s.tab = &tab{session: s, page: page}
@@ -73,7 +71,7 @@ func newSession(p *pool, user int) *session {
 	return s
 }
 
-// Login implements resuming.Owner.
+// Login implements client.Owner.
 func (s *session) Login(ctx context.Context, id string, handled uint32) (*client.Conn, client.Managed, error) {
 	if s.release == nil {
 		s.release = s.pool.reconnects.acquire()
@@ -111,10 +109,10 @@ func (s *session) loginAsPage(ctx context.Context, opened attempt, id string, ha
 	return conn, m, err
 }
 
-// Server implements resuming.Owner.
+// Server implements client.Owner.
 func (s *session) Server() string { return s.pool.config.Addresses[s.node] }
 
-// NewSession implements resuming.Owner.
+// NewSession implements client.Owner.
 func (s *session) NewSession() [][]byte {
 	s.pinging = false
 	clear(s.view)
@@ -128,7 +126,7 @@ func (s *session) NewSession() [][]byte {
 	return [][]byte{[]byte(rosterGet), s.presence()}
 }
 
-// Connected implements resuming.Owner.
+// Connected implements client.Owner.
 func (s *session) Connected(resumed bool) {
 	s.resumed = resumed
 	if s.tab != nil {
@@ -140,7 +138,7 @@ func (s *session) Connected(resumed bool) {
 	s.continueLogin()
 }
 
-// Receive implements resuming.Owner.
+// Receive implements client.Owner.
 func (s *session) Receive(frame []byte) {
 	if s.tab != nil {
 		s.tab.hear(frame)
@@ -169,7 +167,7 @@ func (s *session) continueLogin() {
 	s.leaveLimiter()
 }
 
-// Disconnected implements resuming.Owner.
+// Disconnected implements client.Owner.
 func (s *session) Disconnected(wasOnline bool, err error) time.Duration {
 	if wasOnline {
 		s.lost, s.backoff = time.Now(), client.Backoff{}
@@ -203,7 +201,7 @@ func (s *session) presence() []byte {
 		inner = `<status>` + s.status + `</status>`
 	}
 	if s.tab != nil {
-		inner += s.tab.page.Caps()
+		inner += s.tab.page.Caps.Element
 	}
 	if inner == "" {
 		return []byte(`<presence/>`)
@@ -240,9 +238,9 @@ func (s *session) handle(frame []byte) {
 		case "get", "set":
 			var payload string
 			if s.tab != nil && bytes.Contains(frame, []byte("disco#info")) {
-				payload = s.tab.page.DiscoInfo()
+				payload = s.tab.page.Caps.DiscoInfo
 			}
-			s.send(fmt.Appendf(nil, `<iq type='result' id='%s' to='%s'>%s</iq>`, id, domain, payload))
+			s.send(client.IQ("result", string(id), domain, payload))
 		case "result":
 			s.pinging = s.pinging && string(id) != pingID
 			fallthrough

@@ -3,10 +3,7 @@ package site
 import (
 	"bytes"
 	"context"
-	"encoding/xml"
 	"fmt"
-	"net/http"
-	"net/url"
 	"strings"
 	"time"
 
@@ -24,28 +21,6 @@ func (n *node) login(ctx context.Context, user int) (*client.Conn, error) {
 	return client.Login(ctx, o, target.User{Local: userID(user), Domain: domain, Password: target.Secret(n.password)})
 }
 
-// ask sends an IQ and returns its result. The stanzas before the result go to other, which may be nil.
-func ask(c *client.Conn, kind, to, payload string, other func(frame []byte)) ([]byte, error) {
-	if err := c.SetDeadline(time.Now().Add(answerTimeout)); err != nil {
-		return nil, err
-	}
-	if err := c.Send(fmt.Appendf(nil, "<iq type='%s' id='ask' to='%s'>%s</iq>", kind, to, payload)); err != nil {
-		return nil, err
-	}
-
-	answer, err := c.Await(func(frame []byte) bool {
-		isAnswer := wire.Named(frame, "iq") && string(wire.Attr(frame, "id")) == "ask"
-		if !isAnswer && other != nil {
-			other(frame)
-		}
-		return isAnswer
-	})
-	if condition := wire.Condition(answer); condition != "" {
-		return nil, fmt.Errorf("%s refused a request of %s: %s", to, c.JID, condition)
-	}
-	return answer, err
-}
-
 func (n *node) setQuietHours(ctx context.Context, user int) error {
 	c, err := n.login(ctx, user)
 	if err != nil {
@@ -61,7 +36,7 @@ func (n *node) setQuietHours(ctx context.Context, user int) error {
 	for day := range 7 {
 		fmt.Fprintf(&periods, "<quiet day='%d' from='17:00' to='08:00'/>", 1+day)
 	}
-	_, err = ask(c, "set", userJID(user), "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:muster:chat:status'><item id='alerts'>"+
+	_, err = c.Ask(answerTimeout, "set", userJID(user), "<pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:muster:chat:status'><item id='alerts'>"+
 		"<alerts xmlns='urn:muster:chat' zone='UTC'>"+periods.String()+"</alerts></item></publish>"+private+"</pubsub>", nil)
 	return err
 }
@@ -76,42 +51,11 @@ func (n *node) fillFiles(ctx context.Context, s size) error {
 		defer c.Logout(answerTimeout)
 
 		for file := owner; file < s.files && err == nil; file += owners {
-			err = n.upload(ctx, c, fmt.Sprintf("report-%d.txt", file), 100+file%900)
+			content := bytes.Repeat([]byte("x"), 100+file%900)
+			_, err = c.Upload(answerTimeout, n.web, "upload."+domain, n.Addresses.HTTPS, fmt.Sprintf("report-%d.txt", file), content)
 		}
 		return err
 	})
-}
-
-// upload follows XEP-0363.
-func (n *node) upload(ctx context.Context, c *client.Conn, name string, size int) error {
-	answer, err := ask(c, "get", "upload."+domain, fmt.Sprintf("<request xmlns='urn:xmpp:http:upload:0' filename='%s' size='%d'/>", name, size), nil)
-	if err != nil {
-		return err
-	}
-
-	var slot struct {
-		Put struct {
-			URL     string `xml:"url,attr"`
-			Headers []struct {
-				Name  string `xml:"name,attr"`
-				Value string `xml:",chardata"`
-			} `xml:"header"`
-		} `xml:"slot>put"`
-	}
-	if err := xml.Unmarshal(answer, &slot); err != nil {
-		return err
-	}
-	link, err := url.Parse(slot.Put.URL)
-	if err != nil {
-		return err
-	}
-
-	header := http.Header{}
-	for _, h := range slot.Put.Headers {
-		header.Set(h.Name, h.Value)
-	}
-	_, err = n.request(ctx, http.MethodPut, link.RequestURI(), header, bytes.Repeat([]byte("x"), size))
-	return err
 }
 
 // fillRecords lets pairs of users chat. The recipient reads each burst before the next one is sent.
@@ -155,7 +99,7 @@ func chat(sender, recipient *client.Conn, first, count int) error {
 	err := recipient.SetDeadline(time.Now().Add(answerTimeout))
 	for i := 0; i < count && err == nil; i++ {
 		_, err = recipient.Await(func(frame []byte) bool {
-			answerPing(recipient, frame)
+			recipient.Reply(frame, client.Caps{}) // the answer to a ping confirms the messages, which then leave the offline queue
 			return wire.Named(frame, "message")
 		})
 	}
@@ -180,7 +124,7 @@ func (n *node) bringOnline(ctx context.Context) (logOut func(), err error) {
 		}
 
 		online[i] = c
-		go c.Serve(func(frame []byte) { answerPing(c, frame) })
+		go c.Serve(func(frame []byte) { c.Reply(frame, client.Caps{}) })
 		return c.Send([]byte("<presence/>"))
 	}
 	if err := n.step(ctx, fmt.Sprint(len(online), " logins"), func() error { return pace.Parallel(ctx, workers, len(online), comeOnline) }); err != nil {
@@ -188,13 +132,6 @@ func (n *node) bringOnline(ctx context.Context) (logOut func(), err error) {
 		return nil, err
 	}
 	return logOut, nil
-}
-
-// answerPing also confirms the messages so far, which then leave the offline queue.
-func answerPing(c *client.Conn, frame []byte) {
-	if wire.Named(frame, "iq") && bytes.Contains(frame, []byte("urn:xmpp:ping")) {
-		_ = c.Send(fmt.Appendf(nil, "<iq type='result' id='%s' to='%s'/>", wire.Attr(frame, "id"), domain)) // the next read notices a lost connection
-	}
 }
 
 // measureRoomSearch follows the pages of a full-text search (XEP-0431) to its end.
@@ -216,19 +153,9 @@ func searchRoom(c *client.Conn) error {
 
 	found := 0
 	count := func(frame []byte) { found += bytes.Count(frame, []byte(rareWord)) }
-	for after := ""; ; {
-		answer, err := ask(c, "set", bigRoom, "<query xmlns='urn:xmpp:mam:2'>"+form+"<set xmlns='http://jabber.org/protocol/rsm'>"+after+"</set></query>", count)
-		if err != nil {
-			return err
-		}
-
-		last := wire.Text(answer, "last")
-		if last == nil || string(wire.Attr(wire.Tag(answer, "fin"), "complete")) == "true" {
-			break
-		}
-		after = "<after>" + string(last) + "</after>"
+	if err := c.Archive(answerTimeout, bigRoom, form, "", count); err != nil {
+		return err
 	}
-
 	if found != 1 {
 		return fmt.Errorf("the search found %d messages instead of one", found)
 	}

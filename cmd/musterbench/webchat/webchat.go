@@ -5,14 +5,14 @@
 package webchat
 
 import (
-	"crypto/sha1"
 	_ "embed"
-	"encoding/base64"
 	"encoding/json"
 	"os"
 	"slices"
 	"strings"
 	"time"
+
+	"muster/cmd/musterbench/client"
 )
 
 //go:embed page.json
@@ -33,7 +33,7 @@ type Page struct {
 	Features   []string // those that cause work for the server, sorted
 	Connection Connection
 
-	capsHash string
+	Caps client.Caps `json:"-"` // of Features
 }
 
 // Connection describes how a page finds a node.
@@ -60,20 +60,8 @@ func parse(source []byte) *Page {
 		panic(err)
 	}
 
-	sum := sha1.Sum([]byte("client/web//Muster chat<" + strings.Join(p.Features, "<") + "<"))
-	p.capsHash = base64.StdEncoding.EncodeToString(sum[:])
+	p.Caps = client.NewCaps("urn:muster:chat", "web", "Muster chat", p.Features...)
 	return &p
-}
-
-// Caps returns the entity capabilities (XEP-0115) for broadcast presence.
-func (p *Page) Caps() string {
-	return `<c xmlns='http://jabber.org/protocol/caps' hash='sha-1' node='urn:muster:chat' ver='` + p.capsHash + `'/>`
-}
-
-// DiscoInfo returns the payload that answers a query for those capabilities.
-func (p *Page) DiscoInfo() string {
-	return `<query xmlns='http://jabber.org/protocol/disco#info' node='urn:muster:chat#` + p.capsHash + `'>` +
-		`<identity category='client' type='web' name='Muster chat'/><feature var='` + strings.Join(p.Features, `'/><feature var='`) + `'/></query>`
 }
 
 // Values fills the templates for one user.

@@ -161,22 +161,15 @@ func (p *person) fetchHistory(n *node, with *person) (found []string, err error)
 		return nil, err
 	}
 	defer conn.Logout(2 * time.Second)
-	_ = conn.SetDeadline(time.Now().Add(replyTime))
-	err = conn.Send([]byte(`<iq type='set' id='history'><query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'>` +
+
+	query := `<query xmlns='urn:xmpp:mam:2'><x xmlns='jabber:x:data' type='submit'>` +
 		`<field var='FORM_TYPE'><value>urn:xmpp:mam:2</value></field><field var='with'><value>` + with.user.JID() + `</value></field></x>` +
-		`<set xmlns='http://jabber.org/protocol/rsm'><max>100</max></set></query></iq>`))
-	if err != nil {
-		return nil, err
-	}
-	answer, err := conn.Await(func(f []byte) bool {
+		`<set xmlns='http://jabber.org/protocol/rsm'><max>100</max></set></query>`
+	_, err = conn.Ask(replyTime, "set", "", query, func(f []byte) {
 		if id, body := resultPattern.FindSubmatch(f), bodyPattern.FindSubmatch(f); id != nil && body != nil {
 			found = append(found, string(id[1])+" "+string(body[1]))
 		}
-		return string(wire.Attr(f, "id")) == "history"
 	})
-	if err == nil && string(wire.Attr(answer, "type")) != "result" {
-		err = fmt.Errorf("the archive of %s at %s: %.200s", p.user.JID(), n.name, answer)
-	}
 	return found, err
 }
 
@@ -426,7 +419,7 @@ func (b *archive) removed() {
 func (b *archive) wiped() {
 	n := b.nodes[1]
 	n.kill()
-	empty(b.t, n.data)
+	wipe(b.t, n.data)
 	n.start()
 	select {
 	case <-n.Process.Exited:
@@ -441,19 +434,9 @@ func (b *archive) wiped() {
 	b.comeBack(n)
 }
 
-func empty(t *testing.T, dir string) {
-	t.Helper()
-	if err := os.RemoveAll(dir); err != nil {
-		t.Fatal(err)
-	}
-	if err := os.MkdirAll(dir, 0o700); err != nil {
-		t.Fatal(err)
-	}
-}
-
 // comeBack joins a node anew; users log in there, and all tables are equal.
 func (b *archive) comeBack(n *node) {
-	empty(b.t, n.data)
+	wipe(b.t, n.data)
 	n.join(b.nodes[0])
 	n.start()
 	n.awaitReady(readyTime)

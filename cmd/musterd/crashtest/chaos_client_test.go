@@ -11,7 +11,6 @@ import (
 
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/ledger"
-	"muster/cmd/musterbench/resuming"
 	"muster/cmd/musterbench/target"
 )
 
@@ -33,17 +32,17 @@ type place struct {
 
 // device is a client with stream management (XEP-0198). When its connection breaks, it resumes at the next place.
 type device struct {
-	*resuming.Client // of the current case; nil before the first
-	user             target.User
-	tls              *tls.Config
-	mechanism        string
-	source           net.IP
-	places           []place
-	blind            bool          // retransmits even a message that has bounced, as most libraries do
-	seat             int           // place where it begins
-	step             time.Duration // between its messages; 0: sayStep
-	partners         []*device
-	room             *hall // where it talks, in place of partners; nil: nowhere
+	*client.Session // of the current case; nil before the first
+	user            target.User
+	tls             *tls.Config
+	mechanism       string
+	source          net.IP
+	places          []place
+	blind           bool          // retransmits even a message that has bounced, as most libraries do
+	seat            int           // place where it begins
+	step            time.Duration // between its messages; 0: sayStep
+	partners        []*device
+	room            *hall // where it talks, in place of partners; nil: nowhere
 
 	at    int           // place where it is, or was last
 	delay time.Duration // before the next attempt
@@ -52,7 +51,7 @@ type device struct {
 
 // begin brings the device online for a new case, and keeps it there until Stop.
 func (d *device) begin(l *ledger.Ledger) {
-	d.Client = &resuming.Client{Owner: d, JID: d.user.JID(), Ledger: l, DropBounced: !d.blind,
+	d.Session = &client.Session{Owner: d, JID: d.user.JID(), Ledger: l, DropBounced: !d.blind,
 		SetupTimeout: entryTime, WriteTimeout: patience, AckTimeout: patience}
 	d.again()
 }
@@ -63,16 +62,20 @@ func (d *device) again() {
 	d.Start(context.Background())
 }
 
-// Login implements resuming.Owner.
+// Login implements client.Owner.
 func (d *device) Login(ctx context.Context, id string, handled uint32) (*client.Conn, client.Managed, error) {
-	return client.ManagedLogin(ctx, client.Options{Address: d.places[d.at].address(), Transport: client.Direct, TLS: d.tls,
-		Mechanism: d.mechanism, Source: d.source, Resource: "phone", Timeout: entryTime, ResumeTimeout: stuckTime}, d.user, id, handled)
+	return client.ManagedLogin(ctx, d.options(d.at, "phone"), d.user, id, handled)
 }
 
-// Server implements resuming.Owner.
+func (d *device) options(place int, resource string) client.Options {
+	return client.Options{Address: d.places[place].address(), Transport: client.Direct, TLS: d.tls, Mechanism: d.mechanism,
+		Source: d.source, Resource: resource, Timeout: entryTime, ResumeTimeout: stuckTime}
+}
+
+// Server implements client.Owner.
 func (d *device) Server() string { return d.places[d.at].name }
 
-// NewSession implements resuming.Owner.
+// NewSession implements client.Owner.
 func (d *device) NewSession() [][]byte {
 	first := [][]byte{[]byte(`<presence/>`)}
 	if d.room != nil {
@@ -81,16 +84,16 @@ func (d *device) NewSession() [][]byte {
 	return first
 }
 
-// Connected implements resuming.Owner.
+// Connected implements client.Owner.
 func (d *device) Connected(bool) {
 	d.delay = backoff
 	d.SetOnline()
 }
 
-// Receive implements resuming.Owner.
+// Receive implements client.Owner.
 func (*device) Receive([]byte) {}
 
-// Disconnected implements resuming.Owner.
+// Disconnected implements client.Owner.
 func (d *device) Disconnected(bool, error) (delay time.Duration) {
 	d.at = (d.at + 1) % len(d.places)
 	delay, d.delay = d.delay, min(2*d.delay, patient)
@@ -126,7 +129,7 @@ func (d *device) say() {
 	d.turn++
 }
 
-func (d *device) outages() []resuming.Outage {
+func (d *device) outages() []client.Outage {
 	d.Lock()
 	defer d.Unlock()
 	return d.Outages()

@@ -375,18 +375,6 @@ func (c *trial) replace(n *node) {
 	c.awaitVoters()
 }
 
-// wipe empties a folder, which may be a mount point.
-func wipe(t *testing.T, dir string) {
-	t.Helper()
-	list, err := os.ReadDir(dir)
-	for _, e := range list {
-		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
-	}
-	if err != nil {
-		t.Fatal(err)
-	}
-}
-
 // files are those that are damaged, by pattern.
 var files = []string{"message/log/*/*.log", "control/log.db", "message/state/*/MANIFEST-*", "message/state/*/*.sst", "control/state/*/*.log"}
 

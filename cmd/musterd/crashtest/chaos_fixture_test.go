@@ -59,19 +59,11 @@ const (
 	onVolume = "volume" // one node's data is on a file system of its own
 )
 
-// leads returns the node that leads a log.
+// leader returns the node that leads a log.
 func (a *arena) leader(log string) *node {
 	a.t.Helper()
 	var who *node
-	if !eventually(30*time.Second, 100*time.Millisecond, func() bool {
-		term := -1.0
-		for _, n := range a.nodes {
-			if m, err := n.metrics(); err == nil && m[`muster_log_leader{log="`+log+`"}`] == 1 && m[`muster_log_term{log="`+log+`"}`] > term {
-				who, term = n, m[`muster_log_term{log="`+log+`"}`]
-			}
-		}
-		return who != nil
-	}) {
+	if !eventually(30*time.Second, 100*time.Millisecond, func() bool { who, _ = leaderOf(log, a.nodes); return who != nil }) {
 		a.t.Fatalf("the %s log has no leader", log)
 	}
 	return who
@@ -97,16 +89,6 @@ func (a *arena) removable() *node {
 		}
 	}
 	return messages
-}
-
-func (a *arena) others(hit ...*node) []*node {
-	var out []*node
-	for _, n := range a.nodes {
-		if !slices.Contains(hit, n) {
-			out = append(out, n)
-		}
-	}
-	return out
 }
 
 // trial is one fault with the load around it.

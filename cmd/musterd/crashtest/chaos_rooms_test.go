@@ -3,11 +3,11 @@
 package crashtest
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 	"net/http"
 	"testing"
+	"time"
 
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/ledger"
@@ -54,34 +54,20 @@ func (c *testCluster) halls(l *ledger.Ledger, devices []*device) []*hall {
 // archived reads the ids of all messages of a room's archive.
 func (d *device) archived(t *testing.T) map[string]bool {
 	t.Helper()
-	conn, err := client.Login(context.Background(), client.Options{Address: d.places[0].address(), Transport: client.Direct, TLS: d.tls,
-		Mechanism: d.mechanism, Source: d.source, Timeout: entryTime, Resource: "archive"}, d.user)
+	conn, err := client.Login(context.Background(), d.options(0, "archive"), d.user)
 	if err != nil {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	out, after := map[string]bool{}, ""
-	for {
-		page := fmt.Sprintf(`<iq type='set' id='page' to='%s'><query xmlns='urn:xmpp:mam:2'><set xmlns='http://jabber.org/protocol/rsm'><max>100</max>%s</set></query></iq>`, d.room.name, after)
-		if err := conn.Send([]byte(page)); err != nil {
-			t.Fatal(err)
+
+	ids := map[string]bool{}
+	err = conn.Archive(time.Minute, d.room.name, "", "<max>100</max>", func(f []byte) {
+		if origin := wire.Tag(f, "origin-id"); origin != nil {
+			ids[string(wire.Attr(origin, "id"))] = true
 		}
-		for {
-			f, err := conn.Await(func(f []byte) bool { return wire.Named(f, "message") || string(wire.Attr(f, "id")) == "page" })
-			if err != nil {
-				t.Fatal(err)
-			}
-			if wire.Named(f, "iq") {
-				last := wire.Text(f, "last")
-				if len(last) == 0 || string(wire.Attr(f[bytes.Index(f, []byte("<fin")):], "complete")) == "true" {
-					return out
-				}
-				after = "<after>" + string(last) + "</after>"
-				break
-			}
-			if i := bytes.Index(f, []byte("<origin-id")); i > 0 {
-				out[string(wire.Attr(f[i:], "id"))] = true
-			}
-		}
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
+	return ids
 }

@@ -6,8 +6,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/rand"
-	"encoding/xml"
-	"fmt"
 	"io"
 	"net/http"
 	"net/url"
@@ -18,7 +16,6 @@ import (
 
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/ledger"
-	"muster/cmd/musterbench/wire"
 )
 
 const (
@@ -64,62 +61,28 @@ func (u *uploads) stop() {
 
 // session uploads over one XMPP connection until something fails.
 func (u *uploads) session(ctx context.Context, d *device, n *node) error {
-	conn, err := client.Login(ctx, client.Options{Address: n.Addresses.ClientTLS, Transport: client.Direct, TLS: d.tls, Mechanism: d.mechanism,
-		Timeout: entryTime, Flow: client.Unbound}, d.user)
+	conn, err := client.Login(ctx, n.options(d.mechanism, "upload-"+n.name, entryTime), d.user)
 	if err != nil {
 		return err
 	}
 	defer conn.Close()
-	_ = conn.SetDeadline(time.Now().Add(entryTime))
-	for err = conn.Bind("upload-" + n.name); err == nil && ctx.Err() == nil; time.Sleep(uploadStep) {
-		_ = conn.SetDeadline(time.Now().Add(entryTime))
+	for ; err == nil && ctx.Err() == nil; time.Sleep(uploadStep) {
 		err = u.one(conn, n)
 	}
 	return err
 }
 
 func (u *uploads) one(conn *client.Conn, n *node) error {
-	if err := conn.Send(fmt.Appendf(nil, `<iq type='get' id='slot' to='upload.%s'><request xmlns='urn:xmpp:http:upload:0' filename='f.bin' size='%d'/></iq>`, domain, uploadBytes)); err != nil {
-		return err
-	}
-	answer, err := conn.Await(func(f []byte) bool { return string(wire.Attr(f, "id")) == "slot" })
-	if err != nil {
-		return err
-	}
-	type link struct {
-		URL     string `xml:"url,attr"`
-		Headers []struct {
-			Name  string `xml:"name,attr"`
-			Value string `xml:",chardata"`
-		} `xml:"header"`
-	}
-	var slot struct {
-		Put link `xml:"slot>put"`
-		Get link `xml:"slot>get"`
-	}
-	if err := xml.Unmarshal(answer, &slot); err != nil || slot.Put.URL == "" {
-		return fmt.Errorf("no slot: %s", answer)
-	}
 	content := make([]byte, uploadBytes)
 	rand.Read(content)
-	request, err := http.NewRequest(http.MethodPut, urlAt(n, slot.Put.URL), bytes.NewReader(content))
+	link, err := conn.Upload(u.web.Timeout, u.web, "upload."+domain, n.Addresses.HTTPS, "f.bin", content)
 	if err != nil {
 		return err
 	}
-	for _, h := range slot.Put.Headers {
-		request.Header.Set(h.Name, h.Value)
-	}
-	response, err := u.web.Do(request)
-	if err != nil {
-		return err
-	}
-	response.Body.Close()
-	if response.StatusCode != http.StatusCreated {
-		return fmt.Errorf("PUT: %s", response.Status)
-	}
+
 	u.mu.Lock()
 	defer u.mu.Unlock()
-	u.accepted = append(u.accepted, upload{slot.Get.URL, content, time.Now()})
+	u.accepted = append(u.accepted, upload{link, content, time.Now()})
 	return nil
 }
 

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"muster/cmd/musterbench/client"
-	"muster/cmd/musterbench/resuming"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 )
@@ -35,7 +34,7 @@ type event struct {
 
 // person is a user with one client without stream management, which logs in again at the same node.
 type person struct {
-	resuming.Client
+	client.Session
 	user     target.User
 	node     *node  // where it logs in
 	resource string // of its session
@@ -51,7 +50,7 @@ type person struct {
 func newPerson(local, password string, n *node) *person {
 	p := &person{user: target.User{Local: local, Domain: domain, Password: target.Secret(password)}, node: n, resource: "desk",
 		waits: map[string]chan []byte{}, view: map[string]event{}}
-	p.Options = resuming.Options{Owner: p, JID: p.user.JID(), Unmanaged: true, SetupTimeout: replyTime, WriteTimeout: replyTime}
+	p.SessionOptions = client.SessionOptions{Owner: p, JID: p.user.JID(), Unmanaged: true, SetupTimeout: replyTime, WriteTimeout: replyTime}
 	return p
 }
 
@@ -64,37 +63,31 @@ func login(n *node, user target.User, resource string) (*client.Conn, error) {
 }
 
 func loginWith(n *node, user target.User, resource, mechanism string) (*client.Conn, error) {
-	conf, err := client.TLSConfig(n.cluster.CA, domain, client.Direct, false)
-	if err != nil {
-		return nil, err
-	}
-	return client.Login(context.Background(), client.Options{
-		Address: n.Addresses.ClientTLS, Transport: client.Direct, TLS: conf, Mechanism: mechanism, Resource: resource, Timeout: loginTime,
-	}, user)
+	return client.Login(context.Background(), n.options(mechanism, resource, loginTime), user)
 }
 
-// Login implements resuming.Owner.
+// Login implements client.Owner.
 func (p *person) Login(context.Context, string, uint32) (*client.Conn, client.Managed, error) {
 	conn, err := login(p.node, p.user, p.resource)
 	return conn, client.Managed{}, err
 }
 
-// Server implements resuming.Owner.
+// Server implements client.Owner.
 func (p *person) Server() string { return p.node.name }
 
 // firstRequest is the ID of the roster request that precedes initial presence.
 const firstRequest = "first"
 
-// NewSession implements resuming.Owner.
+// NewSession implements client.Owner.
 func (p *person) NewSession() [][]byte {
 	clear(p.view)
-	return [][]byte{[]byte(`<iq type='get' id='` + firstRequest + `'><query xmlns='jabber:iq:roster'/></iq>`)}
+	return [][]byte{client.IQ("get", firstRequest, "", client.RosterQuery)}
 }
 
-// Connected implements resuming.Owner.
+// Connected implements client.Owner.
 func (*person) Connected(bool) {}
 
-// Disconnected implements resuming.Owner.
+// Disconnected implements client.Owner.
 func (p *person) Disconnected(bool, error) time.Duration {
 	for id, w := range p.waits {
 		close(w)
@@ -140,7 +133,7 @@ func (p *person) iq(kind, payload string) ([]byte, error) {
 	select {
 	case frame, ok := <-wait:
 		if !ok {
-			return nil, resuming.ErrOffline
+			return nil, client.ErrOffline
 		}
 		return frame, nil
 	case <-time.After(replyTime):
@@ -148,14 +141,14 @@ func (p *person) iq(kind, payload string) ([]byte, error) {
 	}
 }
 
-// Receive implements resuming.Owner.
+// Receive implements client.Owner.
 func (p *person) Receive(frame []byte) {
 	switch kind, id := string(wire.Attr(frame, "type")), string(wire.Attr(frame, "id")); {
 	case wire.Named(frame, "presence"):
 		p.notice(frame, kind)
 	case !wire.Named(frame, "iq"):
 	case kind == "set" || kind == "get":
-		_ = p.Write([]byte(`<iq type='result' id='` + id + `'/>`))
+		_ = p.Write(client.IQ("result", id, "", ""))
 	case id == firstRequest && kind == "error":
 		p.Disconnect()
 	case id == firstRequest:
@@ -269,18 +262,7 @@ func (p *person) rosterAnswer(n *node) ([]byte, error) {
 		return nil, err
 	}
 	defer conn.Logout(2 * time.Second)
-	_ = conn.SetDeadline(time.Now().Add(replyTime))
-	if err := conn.Send([]byte(`<iq type='get' id='roster'><query xmlns='jabber:iq:roster'/></iq>`)); err != nil {
-		return nil, err
-	}
-	answer, err := conn.Await(func(f []byte) bool { return string(wire.Attr(f, "id")) == "roster" })
-	if err != nil {
-		return nil, err
-	}
-	if string(wire.Attr(answer, "type")) != "result" {
-		return nil, fmt.Errorf("roster of %s at %s: %.200s", p.user.JID(), n.name, answer)
-	}
-	return answer, nil
+	return conn.Ask(replyTime, "get", "", client.RosterQuery, nil)
 }
 
 // String names the session in messages.

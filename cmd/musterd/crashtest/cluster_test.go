@@ -23,6 +23,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/localcluster"
+	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/target"
 	"muster/edges/http/adminapi"
 	"muster/internal/security/certs"
@@ -79,6 +80,7 @@ type testCluster struct {
 	localcluster.Cluster
 	t     *testing.T // of the test that is running now
 	ca    *certs.CA
+	tls   *tls.Config // for XMPP clients
 	nodes []*node
 	web   *http.Client
 	front func(n *node) string // address at which the others reach a new node; nil: its own
@@ -138,6 +140,11 @@ func (c *testCluster) allVote() bool {
 	return !slices.ContainsFunc(c.nodes, func(n *node) bool { return !c.votes(n) })
 }
 
+// others returns the nodes that are not hit.
+func (c *testCluster) others(hit ...*node) []*node {
+	return slices.DeleteFunc(slices.Clone(c.nodes), func(n *node) bool { return slices.Contains(hit, n) })
+}
+
 // newFolder makes the folder and the authority of a cluster that has no nodes yet.
 func newFolder(t *testing.T) *testCluster {
 	t.Helper()
@@ -147,6 +154,8 @@ func newFolder(t *testing.T) *testCluster {
 	}
 	c := &testCluster{Dir: dir, t: t, bin: bin}
 	c.ca, err = c.NewCA("crash test")
+	c.check(err)
+	c.tls, err = client.TLSConfig(c.CA, domain, client.Direct, false)
 	c.check(err)
 	c.web = &http.Client{Timeout: 2 * time.Second, Transport: &http.Transport{
 		TLSClientConfig: &tls.Config{RootCAs: c.ca.Pool(), ServerName: domain}, MaxIdleConnsPerHost: 2,
@@ -356,6 +365,11 @@ func (n *node) set(name, value string) {
 	n.must(http.MethodPut, "/settings/"+name, adminapi.SettingChange{Value: value}, nil)
 }
 
+// options returns how a client logs in at the node, by direct TLS.
+func (n *node) options(mechanism, resource string, timeout time.Duration) client.Options {
+	return client.Options{Address: n.Addresses.ClientTLS, Transport: client.Direct, TLS: n.cluster.tls, Mechanism: mechanism, Resource: resource, Timeout: timeout}
+}
+
 // createUsers creates accounts.
 func (n *node) createUsers(users ...target.User) error {
 	var all []adminapi.NewUser
@@ -389,6 +403,18 @@ func (n *node) setting(limit time.Duration, name string) (string, error) {
 		}
 	}
 	return "", fmt.Errorf("no setting %s", name)
+}
+
+// wipe empties a folder, which may be a mount point.
+func wipe(t *testing.T, dir string) {
+	t.Helper()
+	list, err := os.ReadDir(dir)
+	for _, e := range list {
+		err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
 }
 
 // eventually polls until check is true or the time is over.

@@ -51,7 +51,7 @@ func aFollower(s *stage, leader *node) []*node {
 	}
 }
 
-func theFollowers(s *stage, leader *node) []*node { return s.survivors([]*node{leader}) }
+func theFollowers(s *stage, leader *node) []*node { return s.others(leader) }
 
 func everyNode(s *stage, _ *node) []*node { return s.nodes }
 
@@ -176,7 +176,7 @@ func (o *ordeal) strike() {
 	}
 	all.Wait()
 	o.struck = time.Now()
-	left := o.survivors(o.hit)
+	left := o.others(o.hit...)
 	switch {
 	case len(left) == 0 || len(o.hit) == 0:
 		return
@@ -216,14 +216,10 @@ func (o *ordeal) judgeDepartures() {
 		o.t.Errorf("departures: %d problems: %v", len(problems), first(problems))
 	}
 	for _, p := range o.people {
-		if n := p.lossesSince(o.at); n > 0 && !contains(o.hit, p.node) {
+		if n := p.lossesSince(o.at); n > 0 && !slices.Contains(o.hit, p.node) {
 			o.t.Errorf("%v lost its connection %d times", p, n)
 		}
 	}
-}
-
-func contains(nodes []*node, n *node) bool {
-	return slices.Contains(nodes, n)
 }
 
 // restart brings a killed node back and watches its gate.
@@ -345,7 +341,7 @@ func (o *ordeal) roll() {
 		at := time.Now()
 		n.stop()
 		if was == n {
-			left := o.survivors([]*node{n})
+			left := o.others(n)
 			ok := eventually(o.within(leaderLimit), 25*time.Millisecond, func() bool { who, now := leader(left); return who != nil && now > term })
 			if o.newLeader = max(o.newLeader, time.Since(at)); !ok {
 				o.t.Errorf("no new leader %v after %s was asked to stop", leaderLimit, n.name)
@@ -390,7 +386,7 @@ func (o *ordeal) check() {
 	if differ := o.digests(time.Minute); differ != "" {
 		o.t.Errorf("tables differ: %s", differ)
 	}
-	left := o.survivors(o.hit)
+	left := o.others(o.hit...)
 	if len(left) == 0 {
 		left = o.nodes
 	}

@@ -153,17 +153,6 @@ func (s *stage) exactlyOnce(hit []*node, since time.Time) (right, wanted, flicke
 	return right, wanted, flicker, problems
 }
 
-// survivors are the nodes that are not hit.
-func (s *stage) survivors(hit []*node) []*node {
-	var out []*node
-	for _, n := range s.nodes {
-		if !slices.Contains(hit, n) {
-			out = append(out, n)
-		}
-	}
-	return out
-}
-
 // first shortens a list for a message.
 func first(list []string) []string {
 	const shown = 8

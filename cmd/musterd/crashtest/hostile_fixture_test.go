@@ -16,6 +16,7 @@ import (
 
 	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/ledger"
+	"muster/cmd/musterbench/pace"
 	"muster/cmd/musterbench/target"
 	"muster/cmd/musterbench/wire"
 	"muster/store"
@@ -113,12 +114,9 @@ var home = net.IPv4(127, 0, 0, 1)
 
 // session logs a user in at the victim from an address.
 func (s *siege) session(user target.User, resource string, from net.IP) (*client.Conn, error) {
-	conf, err := client.TLSConfig(s.CA, domain, client.Direct, false)
-	if err != nil {
-		return nil, err
-	}
-	return client.Login(context.Background(), client.Options{Address: s.victim.Addresses.ClientTLS, Transport: client.Direct, TLS: conf,
-		Mechanism: "SCRAM-SHA-1", Resource: resource, Source: from, Timeout: loginTime}, user)
+	o := s.victim.options("SCRAM-SHA-1", resource, loginTime)
+	o.Source = from
+	return client.Login(context.Background(), o, user)
 }
 
 // mustSession is session that may not fail.
@@ -204,11 +202,7 @@ func (s *siege) dial(address string, from net.IP) net.Conn {
 // secured connects to the direct TLS port.
 func (s *siege) secured() net.Conn {
 	s.t.Helper()
-	conf, err := client.TLSConfig(s.CA, domain, client.Direct, false)
-	if err != nil {
-		s.t.Fatal(err)
-	}
-	c := tls.Client(s.dial(s.victim.Addresses.ClientTLS, home), conf)
+	c := tls.Client(s.dial(s.victim.Addresses.ClientTLS, home), s.tls)
 	_ = c.SetDeadline(time.Now().Add(assaultTime))
 	if err := c.Handshake(); err != nil {
 		s.t.Fatal(err)
@@ -220,22 +214,12 @@ func (s *siege) secured() net.Conn {
 func crowd(n, width int, fn func(i int) string) map[string]int {
 	var mu sync.Mutex
 	out := map[string]int{}
-	var wg sync.WaitGroup
-	next := make(chan int)
-	for range width {
-		wg.Go(func() {
-			for i := range next {
-				got := fn(i)
-				mu.Lock()
-				out[got]++
-				mu.Unlock()
-			}
-		})
-	}
-	for i := range n {
-		next <- i
-	}
-	close(next)
-	wg.Wait()
+	_ = pace.Parallel(context.Background(), width, n, func(i int) error { // nothing fails
+		got := fn(i)
+		mu.Lock()
+		defer mu.Unlock()
+		out[got]++
+		return nil
+	})
 	return out
 }

@@ -36,24 +36,19 @@ func (n *node) metrics() (metrics, error) {
 	return m, nil
 }
 
-// leads reports whether the node says that it leads the control log, and in which term.
-func (n *node) leads() (yes bool, term float64) {
-	m, err := n.metrics()
-	if err != nil {
-		return false, 0
-	}
-	return m[`muster_log_leader{log="control"}`] == 1, m[`muster_log_term{log="control"}`]
-}
-
-// leader returns the node that leads in the highest term; nil if none says so.
-func leader(nodes []*node) (who *node, term float64) {
+// leaderOf returns the node that leads a log in the highest term; nil if none says so.
+func leaderOf(log string, nodes []*node) (who *node, term float64) {
+	label := `{log="` + log + `"}`
 	for _, n := range nodes {
-		if yes, at := n.leads(); yes && at > term {
-			who, term = n, at
+		m, _ := n.metrics() // a node that does not answer has none
+		if m["muster_log_leader"+label] == 1 && m["muster_log_term"+label] > term {
+			who, term = n, m["muster_log_term"+label]
 		}
 	}
 	return who, term
 }
+
+func leader(nodes []*node) (who *node, term float64) { return leaderOf("control", nodes) }
 
 // mustLeader waits for a leader.
 func (c *testCluster) mustLeader() (who *node, term float64) {

@@ -38,7 +38,7 @@ func TestPointInTimeRestore(t *testing.T) {
 	awaitRestorable(t, c.nodes[0], time.Now())
 
 	archiver := archivingNode(t, c, shared)
-	survivor := s.survivors([]*node{archiver})[0]
+	survivor := s.others(archiver)[0]
 	senders := []*ackedSender{{from: s.people[0], to: s.people[1]}, {from: s.people[2], to: s.people[3]}}
 	var chat sync.WaitGroup
 	stop := make(chan struct{})
@@ -71,7 +71,7 @@ func TestPointInTimeRestore(t *testing.T) {
 		if n.running() {
 			n.kill()
 		}
-		empty(t, n.data)
+		wipe(t, n.data)
 	}
 
 	n := newFolder(t).lay(t, "phoenix")
@@ -191,18 +191,13 @@ func archivedBodies(t *testing.T, n *node, p *person) map[string]bool {
 	}
 	defer conn.Logout(time.Second)
 	bodies := map[string]bool{}
-	for after, known := "", -1; len(bodies) > known; {
-		known = len(bodies)
-		_ = conn.SetDeadline(time.Now().Add(replyTime))
-		_ = conn.Send([]byte(`<iq type='set' id='page'><query xmlns='urn:xmpp:mam:2'><set xmlns='http://jabber.org/protocol/rsm'><max>25</max>` + after + `</set></query></iq>`)) // Await fails too
-		if _, err := conn.Await(func(f []byte) bool {
-			if id, body := resultPattern.FindSubmatch(f), bodyPattern.FindSubmatch(f); id != nil && body != nil {
-				bodies[string(body[1])], after = true, "<after>"+string(id[1])+"</after>"
-			}
-			return string(wire.Attr(f, "id")) == "page"
-		}); err != nil {
-			t.Fatal(err)
+	err = conn.Archive(replyTime, "", "", "<max>25</max>", func(f []byte) {
+		if body := bodyPattern.FindSubmatch(f); body != nil && resultPattern.Match(f) {
+			bodies[string(body[1])] = true
 		}
+	})
+	if err != nil {
+		t.Fatal(err)
 	}
 	return bodies
 }

@@ -93,13 +93,10 @@ type visit struct {
 }
 
 // inSession logs in, sends presence, runs fn and logs out. It returns the errors of fn and of the session.
-func inSession(n *node, user target.User, id string, fn func(*visit) error) error {
-	conf, err := client.TLSConfig(n.cluster.CA, user.Domain, client.Direct, false)
-	if err != nil {
-		return err
-	}
-	v := &visit{node: n, user: user, id: id,
-		options: client.Options{Address: n.Addresses.ClientTLS, Transport: client.Direct, TLS: conf, Mechanism: "SCRAM-SHA-256", Resource: id, Timeout: entryTime}}
+func inSession(n *node, user target.User, id string, fn func(*visit) error) (err error) {
+	v := &visit{node: n, user: user, id: id, options: n.options("SCRAM-SHA-256", id, entryTime)}
+	v.options.TLS = v.options.TLS.Clone()
+	v.options.TLS.ServerName = user.Domain
 	if v.conn, err = client.Login(context.Background(), v.options, user); err != nil {
 		return err
 	}
@@ -121,9 +118,8 @@ func (v *visit) send(format string, args ...any) {
 // expect waits for a stanza that contains text and is no error.
 func (v *visit) expect(name, text string) {
 	for found := false; !found && v.err == nil; {
-		frame, err := v.conn.Await(func([]byte) bool { return true })                           // Await itself skips only a few frames
-		if err == nil && wire.Named(frame, "iq") && string(wire.Attr(frame, "type")) == "get" { // a ping, whose answer confirms the messages before it
-			v.send(`<iq type='result' id='%s' to='%s'/>`, wire.Attr(frame, "id"), wire.Attr(frame, "from"))
+		frame, err := v.conn.Await(func([]byte) bool { return true }) // Await itself skips only a few frames
+		if v.conn.Reply(frame, client.Caps{}) {                       // the answer to a ping confirms the messages before it
 			continue
 		}
 		found = err == nil && wire.Named(frame, name) && bytes.Contains(frame, []byte(text))
@@ -159,11 +155,14 @@ func resumeAndQuery(v *visit) error {
 	}
 	v.conn.Close()
 	v.options.Address = v.node.cluster.nodes[0].Addresses.ClientTLS
-	conn, err := client.Resume(context.Background(), v.options, v.user, id, 0)
+	conn, managed, err := client.ManagedLogin(context.Background(), v.options, v.user, id, 0)
 	if err != nil {
 		return err
 	}
 	v.conn = conn
+	if !managed.Resumed {
+		return fmt.Errorf("the session is gone: %s", managed.Answer)
+	}
 	_ = conn.SetDeadline(time.Now().Add(transactionTime))
 	v.iq("set", `<query xmlns='urn:xmpp:mam:2'/>`)
 	return nil

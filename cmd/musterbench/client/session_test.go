@@ -1,4 +1,4 @@
-package resuming
+package client
 
 import (
 	"context"
@@ -9,27 +9,26 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/ledger"
 )
 
 // rig is a client, its owner, and a connection that records what is written.
 type rig struct {
-	Client
+	Session
 	t       *testing.T
 	written []byte
 }
 
-func newRig(t *testing.T, o Options) *rig {
+func newRig(t *testing.T, o SessionOptions) *rig {
 	r := &rig{t: t}
 	o.Owner, o.JID, o.Ledger = r, "alice", ledger.New(ledger.Options{Tag: "m"})
-	r.Options = o
-	r.login(client.Managed{ID: "first"})
+	r.SessionOptions = o
+	r.login(Managed{ID: "first"})
 	return r
 }
 
-func (*rig) Login(context.Context, string, uint32) (*client.Conn, client.Managed, error) {
-	return nil, client.Managed{}, errors.ErrUnsupported
+func (*rig) Login(context.Context, string, uint32) (*Conn, Managed, error) {
+	return nil, Managed{}, errors.ErrUnsupported
 }
 func (*rig) Server() string                         { return "one" }
 func (*rig) NewSession() [][]byte                   { return [][]byte{[]byte("<presence/>")} }
@@ -50,12 +49,12 @@ func (c recorder) Write(b []byte) (int, error) {
 	return len(b), nil
 }
 
-func (r *rig) login(m client.Managed) {
+func (r *rig) login(m Managed) {
 	r.resumptionAnswered(m)
-	r.attach(&client.Conn{Conn: recorder{written: &r.written}}, m)
+	r.attach(&Conn{Conn: recorder{written: &r.written}}, m)
 }
 
-func (r *rig) reconnect(m client.Managed) {
+func (r *rig) reconnect(m Managed) {
 	r.disconnected(net.ErrClosed)
 	r.written = nil
 	r.login(m)
@@ -73,13 +72,13 @@ func (r *rig) want(text string) {
 }
 
 func TestNewSessionRetransmitsOnlyUnacknowledgedMessages(t *testing.T) {
-	r := newRig(t, Options{})
+	r := newRig(t, SessionOptions{})
 	for range 3 {
 		r.SendMessage("bob")
 	}
 	r.Send([]byte("<presence><show>away</show></presence>"))
 	r.receive([]byte("<a h='2'/>"))
-	r.reconnect(client.Managed{ID: "second", Answer: []byte("<failed h='3'/>")})
+	r.reconnect(Managed{ID: "second", Answer: []byte("<failed h='3'/>")})
 	r.want("<presence/><message id='m-2'><r/>")
 	if n, o := ledger.Summarize(r.Ledger.All()).Acknowledged, r.Outages(); n != 2 || len(r.Ledger.InvalidAcks()) > 0 || len(o) != 1 || o[0].Resumed || o[0].Refusal == "" {
 		t.Errorf("%d acknowledged, invalid: %q, outages: %v", n, r.Ledger.InvalidAcks(), o)
@@ -88,11 +87,11 @@ func TestNewSessionRetransmitsOnlyUnacknowledgedMessages(t *testing.T) {
 
 func TestResumptionAfterBounce(t *testing.T) {
 	for drop, want := range map[bool]string{false: "<message id='m-0'><message id='m-1'><r/>", true: "<message id='m-1'><r/>"} {
-		r := newRig(t, Options{DropBounced: drop})
+		r := newRig(t, SessionOptions{DropBounced: drop})
 		r.SendMessage("bob")
 		r.SendMessage("bob")
 		r.receive([]byte("<message type='error' id='m-0'/>"))
-		r.reconnect(client.Managed{ID: "first", Resumed: true, Answer: []byte("<resumed h='1'/>")})
+		r.reconnect(Managed{ID: "first", Resumed: true, Answer: []byte("<resumed h='1'/>")})
 		r.receive([]byte("<r/>"))
 		r.want(want + "<a h='1'/>")
 		if o := r.Outages(); len(o) != 1 || !o[0].Resumed || o[0].Back.IsZero() {
@@ -103,7 +102,7 @@ func TestResumptionAfterBounce(t *testing.T) {
 
 func TestInvalidAcks(t *testing.T) {
 	for frame, invalid := range map[string]int{"<a h='1'/>": 0, "<a h='2'/>": 0, "<a h='3'/>": 1, "<a h='0'/>": 1, "<resumed h='0'/>": 1, "<failed h='0'/>": 0, "<failed h='3'/>": 1} {
-		r := newRig(t, Options{})
+		r := newRig(t, SessionOptions{})
 		r.SendMessage("bob")
 		r.receive([]byte("<a h='1'/>"))
 		if r.acknowledged([]byte(frame)); len(r.Ledger.InvalidAcks()) != invalid {
@@ -114,7 +113,7 @@ func TestInvalidAcks(t *testing.T) {
 
 func TestAckTimeout(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		r := newRig(t, Options{AckTimeout: time.Minute})
+		r := newRig(t, SessionOptions{AckTimeout: time.Minute})
 		r.receive([]byte("<presence/>"))
 		time.Sleep(time.Minute)
 		r.SendMessage("bob")
@@ -129,12 +128,12 @@ func TestAckTimeout(t *testing.T) {
 }
 
 func TestUnmanaged(t *testing.T) {
-	r := newRig(t, Options{Unmanaged: true})
+	r := newRig(t, SessionOptions{Unmanaged: true})
 	r.SendMessage("bob")
 	r.want("<presence/><message id='m-0'>")
 	r.disconnected(net.ErrClosed)
 	r.SendMessage("bob")
-	r.login(client.Managed{})
+	r.login(Managed{})
 	r.want("<presence/>")
 	if n := ledger.Summarize(r.Ledger.All()).Sent; n != 1 {
 		t.Errorf("the ledger has %d messages", n)

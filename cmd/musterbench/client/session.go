@@ -1,28 +1,23 @@
-// Package resuming is a test client that stays online. It reconnects, resumes its session (XEP-0198), retransmits
-// unacknowledged stanzas, and records its messages in a ledger.
-//
-// Callers: `musterbench scale` and the crash and chaos tests, whose Owner chooses the server and handles stanzas.
-// Without AckTimeout, an idle client has one goroutine and no timer.
-package resuming
+package client
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"slices"
 	"sync"
 	"time"
 
-	"muster/cmd/musterbench/client"
 	"muster/cmd/musterbench/ledger"
 	"muster/cmd/musterbench/wire"
 )
 
-// Owner is the part of a client that differs between tests. Except for Login, its methods are called with the client
+// Owner is the part of a Session that differs between loads. Except for Login, its methods are called with the client
 // locked.
 type Owner interface {
 	// Login connects, and resumes the session with that ID, if any, or else binds a new one.
-	Login(ctx context.Context, id string, handled uint32) (*client.Conn, client.Managed, error)
+	Login(ctx context.Context, id string, handled uint32) (*Conn, Managed, error)
 	// Server names the server of the last Login, for reports.
 	Server() string
 	// NewSession returns the first stanzas of a new session.
@@ -35,8 +30,8 @@ type Owner interface {
 	Disconnected(wasOnline bool, err error) time.Duration
 }
 
-// Options configures a client.
-type Options struct {
+// SessionOptions configures a Session.
+type SessionOptions struct {
 	Owner  Owner
 	JID    string         // bare
 	Ledger *ledger.Ledger // may be nil only with Unmanaged
@@ -51,13 +46,15 @@ type Options struct {
 	AckTimeout time.Duration
 }
 
-// Client is one user's client. Its lock also guards the owner's state, and must be held for all methods except Start
-// and Stop.
-type Client struct {
+// Session is a client that stays online. It reconnects, resumes its session (XEP-0198), retransmits unacknowledged
+// stanzas, and records its messages in a ledger. Without AckTimeout, an idle one has one goroutine and no timer.
+//
+// Its lock also guards the owner's state, and must be held for all methods except Start and Stop.
+type Session struct {
 	sync.Mutex
-	Options
+	SessionOptions
 
-	conn    *client.Conn // nil while disconnected
+	conn    *Conn // nil while disconnected
 	online  bool
 	stopped bool
 	quit    chan struct{}
@@ -91,90 +88,101 @@ func (o Outage) String() string {
 }
 
 // Outages returns the connections that were lost since the first Start.
-func (c *Client) Outages() []Outage { return slices.Clone(c.outages) }
+func (s *Session) Outages() []Outage { return slices.Clone(s.outages) }
 
 // UnansweredResumptions counts the requests to resume that timed out.
-func (c *Client) UnansweredResumptions() int { return c.unanswered }
+func (s *Session) UnansweredResumptions() int { return s.unanswered }
 
 // Start keeps the client online, with a new session, until Logout. When ctx ends, it no longer reconnects.
-func (c *Client) Start(ctx context.Context) {
-	c.Lock()
-	defer c.Unlock()
-	c.stopped, c.stream, c.quit, c.done = false, stream{}, make(chan struct{}), make(chan struct{})
-	go c.run(ctx, c.quit, c.done)
+func (s *Session) Start(ctx context.Context) {
+	s.Lock()
+	defer s.Unlock()
+	s.stopped, s.stream, s.quit, s.done = false, stream{}, make(chan struct{}), make(chan struct{})
+	go s.run(ctx, s.quit, s.done)
 }
 
 // Stop logs out and waits until the connection has ended.
-func (c *Client) Stop() {
-	c.Lock()
-	c.Logout()
-	done := c.done
-	c.Unlock()
+func (s *Session) Stop() {
+	s.Lock()
+	s.Logout()
+	done := s.done
+	s.Unlock()
 	<-done
 }
 
 // Logout ends the session of a started client, without waiting.
-func (c *Client) Logout() {
-	if !c.stopped {
-		c.stopped = true
-		close(c.quit)
-		c.endSession()
+func (s *Session) Logout() {
+	if !s.stopped {
+		s.stopped = true
+		close(s.quit)
+		s.endSession()
 	}
 }
 
-func (c *Client) endSession() {
-	if c.Unmanaged {
-		c.Disconnect()
-	} else if c.Write(c.ack(), []byte(`</stream:stream>`)) == nil {
-		_ = c.conn.SetReadDeadline(time.Now().Add(c.SetupTimeout))
+func (s *Session) endSession() {
+	if s.Unmanaged {
+		s.Disconnect()
+	} else if s.Write(s.ack(), []byte(`</stream:stream>`)) == nil {
+		_ = s.conn.SetReadDeadline(time.Now().Add(s.SetupTimeout))
 	}
 }
 
 // LoggedOut reports whether Logout was called since Start.
-func (c *Client) LoggedOut() bool { return c.stopped }
+func (s *Session) LoggedOut() bool { return s.stopped }
 
 // Online reports whether the client is connected and its owner has completed the login.
-func (c *Client) Online() bool { return c.online && !c.stopped }
+func (s *Session) Online() bool { return s.online && !s.stopped }
 
 // SetOnline completes the login.
-func (c *Client) SetOnline() {
-	if c.online = true; c.conn != nil && !c.stopped {
-		_ = c.conn.SetReadDeadline(time.Time{})
+func (s *Session) SetOnline() {
+	if s.online = true; s.conn != nil && !s.stopped {
+		_ = s.conn.SetReadDeadline(time.Time{})
 	}
 }
 
 // Disconnect closes the connection, after which the client reconnects.
-func (c *Client) Disconnect() {
-	if c.conn != nil {
-		_ = c.conn.Close()
+func (s *Session) Disconnect() {
+	if s.conn != nil {
+		_ = s.conn.Close()
 	}
+}
+
+// Abort is Disconnect without the end of the TLS session, as when a network fails.
+func (s *Session) Abort() {
+	if s.conn == nil {
+		return
+	}
+	if secured, ok := s.conn.Conn.(*tls.Conn); ok {
+		_ = secured.NetConn().Close()
+	}
+	s.Disconnect()
 }
 
 // ErrOffline is the result of writing without a connection.
 var ErrOffline = errors.New("offline")
 
 // Write sends elements that are not retransmitted. After a failure, the client reconnects.
-func (c *Client) Write(elements ...[]byte) error {
-	if c.conn == nil {
+func (s *Session) Write(elements ...[]byte) error {
+	if s.conn == nil {
 		return ErrOffline
 	}
-	_ = c.conn.SetWriteDeadline(time.Now().Add(c.WriteTimeout))
-	err := c.conn.SendAll(elements...)
+	_ = s.conn.SetWriteDeadline(time.Now().Add(s.WriteTimeout))
+	err := s.conn.SendAll(elements...)
 	if err != nil {
-		c.Disconnect()
+		s.Disconnect()
 	}
 	return err
 }
 
-func (c *Client) run(ctx context.Context, quit <-chan struct{}, done chan<- struct{}) {
+func (s *Session) run(ctx context.Context, quit <-chan struct{}, done chan<- struct{}) {
 	defer close(done)
 	for {
-		conn, err := c.connect(ctx)
+		conn, err := s.connect(ctx)
 		if err == nil {
-			err = c.serve(conn)
+			err = s.serve(conn)
 		}
 		select {
-		case <-time.After(c.disconnected(err)):
+		case <-time.After(s.disconnected(err)):
 		case <-ctx.Done():
 			return
 		case <-quit:
@@ -188,66 +196,66 @@ func (c *Client) run(ctx context.Context, quit <-chan struct{}, done chan<- stru
 	}
 }
 
-func (c *Client) connect(ctx context.Context) (conn *client.Conn, err error) {
-	c.Lock()
-	id, handled := c.id, c.handled
-	c.Unlock()
+func (s *Session) connect(ctx context.Context) (conn *Conn, err error) {
+	s.Lock()
+	id, handled := s.id, s.handled
+	s.Unlock()
 	// The TLS handshake grows the stack. On its own goroutine, idle clients do not retain that memory.
-	var m client.Managed
+	var m Managed
 	var login sync.WaitGroup
-	login.Go(func() { conn, m, err = c.Owner.Login(ctx, id, handled) })
+	login.Go(func() { conn, m, err = s.Owner.Login(ctx, id, handled) })
 	login.Wait()
-	c.Lock()
-	defer c.Unlock()
-	c.resumptionAnswered(m)
+	s.Lock()
+	defer s.Unlock()
+	s.resumptionAnswered(m)
 	if err == nil {
-		c.attach(conn, m)
+		s.attach(conn, m)
 	}
 	return conn, err
 }
 
 // resumptionAnswered takes the outcome of a request to resume, which is valid even if the login failed afterwards.
-func (c *Client) resumptionAnswered(m client.Managed) {
+func (s *Session) resumptionAnswered(m Managed) {
 	if m.Unanswered {
-		c.unanswered++
+		s.unanswered++
 	}
 	if m.Answer == nil {
 		return
 	}
-	c.acknowledged(m.Answer)
-	o := &c.outages[len(c.outages)-1] // there is a session to resume only after one
+	s.acknowledged(m.Answer)
+	o := &s.outages[len(s.outages)-1] // there is a session to resume only after one
 	if o.Resumed, o.Refusal = wire.Named(m.Answer, "resumed"), ""; !o.Resumed {
-		c.id, o.Refusal = "", string(m.Answer)
+		s.id, o.Refusal = "", string(m.Answer)
 	}
 }
 
-func (c *Client) attach(conn *client.Conn, m client.Managed) {
-	_ = conn.SetDeadline(time.Now().Add(c.SetupTimeout))
+func (s *Session) attach(conn *Conn, m Managed) {
+	_ = conn.SetDeadline(time.Now().Add(s.SetupTimeout))
 	if !m.Resumed {
-		c.restart(c.Owner.NewSession())
+		s.restart(s.Owner.NewSession())
 	}
-	c.conn, c.id, c.reported = conn, m.ID, c.handled
-	if o := c.currentOutage(); o != nil {
-		o.Back, o.To = time.Now(), c.Owner.Server()
+	s.conn, s.id, s.reported = conn, m.ID, s.handled
+	if o := s.currentOutage(); o != nil {
+		o.Back, o.To = time.Now(), s.Owner.Server()
 	}
-	if c.Ledger != nil {
-		c.Ledger.Connect(c.JID, time.Now())
+	if s.Ledger != nil {
+		s.Ledger.Connect(s.JID, time.Now())
 	}
-	if c.retransmit(); c.stopped {
-		c.endSession()
+	if s.retransmit(); s.stopped {
+		s.endSession()
 	} else {
-		c.Owner.Connected(m.Resumed)
+		s.Owner.Connected(m.Resumed)
 	}
 }
 
 // serve reads a connection until it ends.
-func (c *Client) serve(conn *client.Conn) error {
+func (s *Session) serve(conn *Conn) error {
 	defer conn.Close()
-	if c.AckTimeout == 0 {
-		return conn.Serve(c.receive)
+	if s.AckTimeout == 0 {
+		return conn.Serve(s.receive)
 	}
 	ended := make(chan error, 1)
-	go func() { ended <- conn.Serve(c.receive) }()
+	go func() { ended <- conn.Serve(s.receive) }()
 	tick := time.NewTicker(ackInterval)
 	defer tick.Stop()
 	for {
@@ -255,7 +263,7 @@ func (c *Client) serve(conn *client.Conn) error {
 		case err := <-ended:
 			return err
 		case <-tick.C:
-			if err := c.exchangeAcks(); err != nil {
+			if err := s.exchangeAcks(); err != nil {
 				_ = conn.Close()
 				<-ended
 				return err
@@ -265,24 +273,24 @@ func (c *Client) serve(conn *client.Conn) error {
 }
 
 // currentOutage returns the outage that has not ended yet, or nil.
-func (c *Client) currentOutage() *Outage {
-	if n := len(c.outages); n > 0 && c.outages[n-1].Back.IsZero() {
-		return &c.outages[n-1]
+func (s *Session) currentOutage() *Outage {
+	if n := len(s.outages); n > 0 && s.outages[n-1].Back.IsZero() {
+		return &s.outages[n-1]
 	}
 	return nil
 }
 
-func (c *Client) disconnected(err error) (delay time.Duration) {
-	c.Lock()
-	defer c.Unlock()
-	switch o := c.currentOutage(); {
-	case c.stopped:
-	case c.conn != nil:
-		c.outages = append(c.outages, Outage{From: c.Owner.Server(), Lost: time.Now(), Cause: err.Error()})
+func (s *Session) disconnected(err error) (delay time.Duration) {
+	s.Lock()
+	defer s.Unlock()
+	switch o := s.currentOutage(); {
+	case s.stopped:
+	case s.conn != nil:
+		s.outages = append(s.outages, Outage{From: s.Owner.Server(), Lost: time.Now(), Cause: err.Error()})
 	case o != nil:
 		o.Attempts++
 	}
-	wasOnline := c.online
-	c.conn, c.online, c.requested = nil, false, time.Time{}
-	return c.Owner.Disconnected(wasOnline, err)
+	wasOnline := s.online
+	s.conn, s.online, s.requested = nil, false, time.Time{}
+	return s.Owner.Disconnected(wasOnline, err)
 }
