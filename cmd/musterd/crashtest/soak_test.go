@@ -45,8 +45,9 @@ func TestSoak(t *testing.T) {
 		t.Fatalf("the minimum duration is %v", trend.MinSamples*minSampleStep)
 	}
 	s := newSoak(t)
-	messages, workloads, history := newLedger("soak"), s.workloads(), usageHistory{}
+	messages, history := newLedger("soak"), usageHistory{}
 	devices, halls := s.residents(messages)
+	workloads := s.workloads()
 	stuck := crowdAround(t, devices, messages, func() {
 		ctx, cancel := context.WithCancel(t.Context())
 		var running sync.WaitGroup
