@@ -37,7 +37,7 @@ const NestedSince = 5
 
 // nested lists further log entry types that a compare-and-swap entry (see If) may wrap. They are allowed only once the
 // cluster version has reached NestedSince.
-var nested = []log.Kind{log.SecretPut, log.ChangeIf, log.UserAdmit, log.UserDepart, log.MoveRoster}
+var nested = []log.Kind{log.SecretPut, log.ChangeIf, log.UserAdmit, log.UserDepart, log.MoveRoster, log.VariableSet}
 
 // ConfigurationSince is the first cluster version in which If may wrap the entry types in configuration.
 const ConfigurationSince = 6

@@ -92,7 +92,8 @@ type Module struct {
 	// PeerDirectory is set by the module that stores the peer clusters' users.
 	PeerDirectory PeerDirectory
 
-	// Upgraded migrates the module's rows in the entry that raises the control log's version from an earlier one. It may be nil.
+	// Upgraded migrates the module's rows in the entry that raises the control log's version from an earlier one.
+	// In a restore, the members are still those of the backup. It may be nil.
 	Upgraded func(tx *Tx, from, to log.ClusterVersion)
 
 	// Revoked returns the revocation that a change of one of the module's tables has made, or the zero value. A module

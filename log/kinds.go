@@ -215,6 +215,8 @@ const (
 	DutyShift  Kind = 532
 	DutyAsk    Kind = 533
 	DutyDone   Kind = 534
+
+	VariableSet Kind = 540
 )
 
 // KindInfo describes one kind of log entry.
@@ -422,6 +424,7 @@ var kinds = []KindInfo{
 	{DutyShift, "duty.shift", "feature/identity/duties/state", Control, 10, false, false},
 	{DutyAsk, "duty.ask", "feature/messaging/rooms/state", Control, 10, false, true},
 	{DutyDone, "duty.done", "feature/messaging/rooms/state", Control, 10, false, false},
+	{VariableSet, "variable.set", "fsm/cluster", Control, 11, false, false},
 }
 
 var byKind = func() map[Kind]*KindInfo {

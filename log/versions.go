@@ -11,7 +11,7 @@ const (
 	OldestVersion ClusterVersion = 1
 	// ServingVersion is the newest version of the previous release. Older data is raised to it before any service or job
 	// starts, so only log handlers and readers of stored data meet a lower version.
-	ServingVersion ClusterVersion = 9
+	ServingVersion ClusterVersion = 10
 	// NewestVersion is the version of new clusters.
 	NewestVersion ClusterVersion = 11
 )
@@ -50,4 +50,16 @@ const (
 	RetractedFiles     ClusterVersion = 8 // a file stores that its message was retracted
 	SubscriptionOutbox ClusterVersion = 8 // subscription stanzas are stored until they are sent
 	FormerNodeNames    ClusterVersion = 9 // the names of removed nodes are stored
+
+	AuditRetention  ClusterVersion = 10 // security entries stay in the audit log for audit.security_retention
+	Departments     ClusterVersion = 10 // users' details, followed groups, announcements and acknowledgements
+	GroupRooms      ClusterVersion = 10 // a MUC room can belong to a user group
+	LastingFiles    ClusterVersion = 10 // files outlast their uploader's account, and the quota counts one year
+	MoveRecheck     ClusterVersion = 10 // a legal hold or an ethical wall cancels a move in progress
+	OneDefault      ClusterVersion = 10 // values that other settings implied become ordinary settings
+	RenameIndexes   ClusterVersion = 10 // the indexes for renames are built at the raise
+	RevokeTokens    ClusterVersion = 10 // one entry revokes all of a user's FAST tokens
+	SearchIndex     ClusterVersion = 10 // imports and adopted records rename the search index
+	TextlessResults ClusterVersion = 10 // a refusal is stored as its code, without its text
+	WaitingRequests ClusterVersion = 10 // a subscription request leaves a roster with the peer's user
 )

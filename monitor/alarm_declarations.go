@@ -12,8 +12,8 @@ var (
 		"Replication has stopped on this node because it cannot apply a Raft log entry, usually one written by a newer Muster release.",
 		"Upgrade this node.")
 	AlarmVersion = DeclareAlarm("version-unsupported", Critical,
-		"This node's services do not start, because its release is too old for the cluster version, or another member's release is older than 1.9.",
-		"If this node is the older one, install the release that the others run. Otherwise upgrade all nodes to 1.9 first, or stop all nodes, install this release on each and start them.")
+		"This node's services do not start, because its release is too old for the cluster version, or another member's release is older than 2.0.",
+		"If this node is the older one, install the release that the others run. Otherwise upgrade all nodes to 2.0 first, or stop all nodes, install this release on each and start them.")
 	AlarmIncomplete = DeclareAlarm("installation-incomplete", Warning,
 		"The nodes run different Muster releases, or replication to a node has not caught up.",
 		"Finish the upgrade, or start the node and wait for it to catch up.")

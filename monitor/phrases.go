@@ -60,7 +60,7 @@ var (
 	textPublisherTimeout               = phrase.New("alarm.publisher-timeout", "the publisher's services started after monitor.publisher_timeout, although it still %s")
 	textServiceStopped                 = phrase.New("alarm.service-stopped", "%s was stopped by %s and stays stopped across restarts; run muster services start %s --node %s")
 	textVersionUnsupported             = phrase.New("alarm.version-unsupported", "the cluster version is %d, but this release supports %d to %d: install the release that the other nodes run")
-	textVersionOutdated                = phrase.New("alarm.version-outdated", "this node serves no users, because the last release on %s is older than 1.9. Either install release 1.9 here and upgrade all nodes to it first, or stop all nodes, install this release on each and start them. Remove a lost node with muster node remove")
+	textVersionOutdated                = phrase.New("alarm.version-outdated", "this node serves no users, because the last release on %s is older than 2.0. Either reinstall the earlier release here and upgrade all nodes to 2.0 first, or stop all nodes, install this release on each and start them. Remove a lost node with muster node remove")
 	textGateRaising                    = phrase.New("gate.raising", "waiting for the cluster version to be raised from %d to %d")
 	textGateLog                        = phrase.New("gate.log", "waits for the %s log: %s")
 	textCertificateRenew               = phrase.New("certificate.renew", "%s: install a new certificate, which takes effect without a restart")

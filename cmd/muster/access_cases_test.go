@@ -20,6 +20,7 @@ import (
 	pubsub "muster/feature/messaging/pubsub/state"
 	pws "muster/feature/presence/pws/state"
 	reports "muster/feature/records/reports/state"
+	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/internal/storage/backupfile"
 	"muster/log"
@@ -185,7 +186,7 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"alarm.secret": {{in: object{"of": "mail", "secret": testSecret}}},
 		"alarm.test": {{prepare: func(*accessCase) {
 			r.set("notify.webhook", webhook.URL)
-			r.check(r.node.Router().StoreSecret(context.Background(), "notify.webhook.tested", ""))
+			r.check(r.node.Router().Propose(context.Background(), cluster.PlainVariableEntry("notify.webhook.tested", "")))
 			alarmed.Store(false)
 		}, effect: alarmed.Load}},
 

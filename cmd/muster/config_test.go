@@ -42,6 +42,18 @@ func TestPruneKeepsTheBackupSchedule(t *testing.T) {
 	})
 }
 
+func TestPruneKeepsUndecidedGroupsHidden(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		r := newAccessRig(t)
+		s := &shell{t: t, data: r.config.Data}
+		for before, after := range map[string]string{"@undecided": "@undecided", "Ward": "@contacts"} {
+			r.set("search.groups", before)
+			s.must("config", "apply", "--prune", r.file("cluster.yaml", "settings: {rooms.history: 30}"))
+			r.wantSetting("search.groups", after)
+		}
+	})
+}
+
 // TestConfigFile takes a real node through the life of a configuration file, starting with the manual's example.
 func TestConfigFile(t *testing.T) { nodetest.Run(t, testConfigFile) }
 

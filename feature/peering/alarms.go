@@ -65,8 +65,8 @@ func (f *Feature) Alarms() (all []monitor.Alarm) {
 		case up && sync.Error != "" && time.Since(sync.FailingSince) > alarmDelay && time.Since(since) > alarmDelay: // earlier failures were the link's
 			raise(alarmSync+p.Name, monitor.Warning, textSync.Text(p.Name, sync.Error))
 		}
-		if problem := f.versionProblem(p); problem != "" {
-			raise(alarmVersion+p.Name, monitor.Warning, problem)
+		if _, outdated := f.outdated.Load(p.ID); outdated {
+			raise(alarmVersion+p.Name, monitor.Warning, textPeerOutdated.Text(p.Name))
 		}
 		if problem := f.schemeProblem(p); problem != "" {
 			raise(alarmScheme+p.Name, monitor.Warning, problem)

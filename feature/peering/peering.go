@@ -74,7 +74,7 @@ type Feature struct {
 	local  localDirectory
 	synced sync.Map // peer ID → syncProgress, while this node pulls that peer's directory
 
-	versions sync.Map // peer ID → its log.ClusterVersion, while this node leads the control log
+	outdated sync.Map // IDs of the peers before release 2.0, while this node leads the control log
 
 	secrets router.Secrets
 

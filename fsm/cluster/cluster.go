@@ -69,7 +69,7 @@ func Module() fsm.Module {
 	return fsm.Module{
 		Name: "fsm/cluster",
 		Tables: []*fsm.Table{InfoTable, NodeTable, TokenTable, GroupTable, AssignmentTable,
-			countTable, usersByNodeTable, SecretTable, StoppedTable, OverrideTable, historyTable, formerTable},
+			countTable, usersByNodeTable, SecretTable, StoppedTable, OverrideTable, historyTable, formerTable, variableTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.ClusterInit:       fsm.Handle(initCluster),
 			log.ClusterVersionSet: setVersion,
@@ -87,6 +87,7 @@ func Module() fsm.Module {
 			log.AssignUsers:       fsm.Handle(assignUsers),
 			log.Rebalance:         fsm.Handle(rebalance),
 			log.SecretPut:         fsm.Handle(putSecret),
+			log.VariableSet:       fsm.Handle(setVariable),
 			log.ServiceSet:        fsm.Handle(setService),
 			log.GateOverride:      fsm.Handle(setOverride),
 			log.HAFailover:        fsm.HandleEntry(failOver),
@@ -95,7 +96,8 @@ func Module() fsm.Module {
 			log.TimeRepair:        repairTime,
 			log.TimeConfirm:       confirmTime,
 		},
-		Redate: redate,
+		Redate:   redate,
+		Upgraded: moveRecoveryID,
 	}
 }
 

@@ -8,8 +8,8 @@ import (
 	"muster/log"
 )
 
-// recoverySecret holds the ID of the latest recovery, unencrypted. All cluster versions can store it there.
-const recoverySecret = "cluster.recovery"
+// recoveryVariable holds the ID of the latest recovery. It is never sealed.
+const recoveryVariable = "cluster.recovery"
 
 const historyIDSize = 8 // characters
 
@@ -27,9 +27,20 @@ func HistoryID(r fsm.Reader) string {
 
 // RecoveryID returns the ID of the latest recovery that the control log went through; "" if there was none.
 func RecoveryID(r fsm.Reader) string {
-	id, _ := Secret(r, recoverySecret)
+	id, earlier := Secret(r, recoveryVariable)
+	if !earlier {
+		id, _ = r.Get(variableTable, []byte(recoveryVariable))
+	}
 	return string(id)
 }
 
 // RecoveryEntry returns the first entry after a recovery, which changes the HistoryID. The ID must be random.
-func RecoveryEntry(id string) *log.Entry { return SecretEntry(recoverySecret, []byte(id)) }
+// A recovery cannot know the cluster version at the end of the log, so it uses a kind that every version has.
+func RecoveryEntry(id string) *log.Entry { return SecretEntry(recoveryVariable, []byte(id)) }
+
+// moveRecoveryID takes the ID out of SecretTable, where earlier cluster versions store it.
+func moveRecoveryID(tx *fsm.Tx, _, to log.ClusterVersion) {
+	if id, earlier := Secret(tx, recoveryVariable); earlier && to >= log.Variables {
+		putVariable(tx, recoveryVariable, id)
+	}
+}

@@ -30,16 +30,18 @@ func initCluster(tx *fsm.Tx, body *clusterpb.Init) error {
 	}
 	var row clusterpb.InfoRow
 	former := Nodes(tx)
-	if fsm.Load(tx, InfoTable, nil, &row) {
-		deleteAllNodes(tx)
-	} else {
+	restored := fsm.Load(tx, InfoTable, nil, &row)
+	if !restored {
 		config.RecordOrigin(tx, log.ClusterVersion(body.Version))
 	}
 	row.Id, row.Name, row.CaCert = body.Id, body.Name, body.CaCert
 	row.Created, row.Balance = tx.Time().UnixNano(), nil
 	row.LastNode++
 	row.Publisher = row.LastNode
-	putVersion(tx, &row, body.Version)
+	putVersion(tx, &row, body.Version) // the modules see which releases the backup's nodes ran
+	if restored {
+		deleteAllNodes(tx)
+	}
 	rememberNames(tx, log.ClusterVersion(body.Version), former...)
 	tx.ForgetJumps() // a restore has its own grace period
 	addMember(tx, row.LastNode, body.Node)
@@ -479,6 +481,10 @@ func setService(tx *fsm.Tx, body *clusterpb.Service) error {
 func putSecret(tx *fsm.Tx, body *clusterpb.Secret) error {
 	if !nodeName.MatchString(body.Name) {
 		return fault.New(fault.BadRequest, "secret.put", body.Name, "malformed name of a secret")
+	}
+	if body.Name == recoveryVariable && tx.Version() >= log.Variables {
+		putVariable(tx, body.Name, body.Sealed)
+		return nil
 	}
 	if len(body.Sealed) == 0 {
 		tx.Delete(SecretTable, []byte(body.Name))

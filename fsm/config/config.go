@@ -43,7 +43,7 @@ func Module(inUse ...InUse) fsm.Module {
 	return fsm.Module{
 		Name:     "fsm/config",
 		Tables:   []*fsm.Table{DomainTable, SettingTable, historyTable, originTable},
-		Upgraded: storeImplied,
+		Upgraded: upgrade,
 		Handlers: map[log.Kind]fsm.Handler{
 			log.DomainAdd:    fsm.Handle(addDomain),
 			log.DomainRemove: func(tx *fsm.Tx, e *log.Entry) error { return removeDomain(tx, e, inUse) },
@@ -51,6 +51,11 @@ func Module(inUse ...InUse) fsm.Module {
 			log.SettingReset: fsm.HandleEntry(resetSetting),
 		},
 	}
+}
+
+func upgrade(tx *fsm.Tx, from, to log.ClusterVersion) {
+	storeImplied(tx, to)
+	hideGroups(tx, from, to)
 }
 
 // AddDomainEntry adds an IM domain to the cluster.

@@ -38,7 +38,7 @@ func implied(r fsm.Reader, name string) (string, bool) {
 }
 
 // storeImplied turns the implied values into ordinary ones, which an administrator can reset.
-func storeImplied(tx *fsm.Tx, _, to log.ClusterVersion) {
+func storeImplied(tx *fsm.Tx, to log.ClusterVersion) {
 	if _, migrated := tx.Get(originTable, nil); migrated || to < log.OneDefault {
 		return
 	}

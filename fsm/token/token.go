@@ -70,7 +70,7 @@ func RevokeEntry(v Revocation) *log.Entry {
 	return log.New(log.TokenRevoke, &tokenpb.Void{User: fsm.Text(v.User), Agent: v.Agent[:], Before: v.Before})
 }
 
-// RevokeAllEntry returns the log entry that revokes the login tokens of all of a user's clients. It requires log.RevokeTokens.
+// RevokeAllEntry returns the log entry that revokes the login tokens of all of a user's clients.
 func RevokeAllEntry(name string) *log.Entry {
 	return log.New(log.TokenRevoke, &tokenpb.Void{User: fsm.Text(name)})
 }

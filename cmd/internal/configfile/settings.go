@@ -51,7 +51,7 @@ var settings = section[settingValue]{
 		name, _, _ := strings.Cut(key, "@")
 		return without(config.UsersIn(name, string(wanted)), sortedSet(config.UsersIn(name, string(old))))
 	},
-	implied: impliedSchedule,
+	implied: impliedSetting,
 	put: func(ctx context.Context, s *session, key string, _, value settingValue) error {
 		name, node, _ := strings.Cut(key, "@")
 		_, err := adminapi.OpSettingsSet.Do(ctx, s.Executor, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: string(value), Node: node}})
@@ -62,6 +62,15 @@ var settings = section[settingValue]{
 		_, err := adminapi.OpSettingsReset.Do(ctx, s.Executor, adminapi.SettingOnNode{Name: name, Node: node})
 		return err
 	},
+}
+
+// impliedSetting spares the value with which an upgrade has hidden the groups, because the file may be older.
+func impliedSetting(s *session, key string, wanted map[string]settingValue) (bool, error) {
+	if key == config.VisibleGroups {
+		value, _, _ := config.Effective(s.State, key, 0)
+		return value == config.UndecidedGroups, nil
+	}
+	return impliedSchedule(s, key, wanted)
 }
 
 // impliedSchedule spares the backup schedule if the file says nothing about it. Storing the passphrase sets the

@@ -126,6 +126,9 @@ func script() []goldentest.Step {
 		goldentest.Record(audit.RemoveEntry(1)),
 		goldentest.Setup(cluster.StartEntry(2, "muster 0.1", 8)),
 		goldentest.Setup(cluster.VersionEntry(8)),
+		goldentest.Setup(cluster.StartEntry(2, "muster 0.1", 11)),
+		goldentest.Setup(cluster.VersionEntry(11)),
+		goldentest.Record(cluster.PlainVariableEntry("upgrade.raise-time", "2027-01-18T09:00:00Z")),
 	}
 }
 

@@ -34,7 +34,7 @@ func (h deviceHost) Inventory(ctx context.Context, user jid.JID) (all devices.In
 // Terminate implements devices.Host.
 func (h deviceHost) Terminate(ctx context.Context, client jid.JID) error {
 	askAll(ctx, h.n, askLogOut, time.Second, client.String(), func(struct{}) {})
-	return h.n.terminateSessions(ctx, client) // it confirms the end, and covers failed nodes and those of release 1.9
+	return h.n.terminateSessions(ctx, client) // it confirms the end, and covers failed nodes
 }
 
 func jidIn(request []byte) (jid.JID, error) {

@@ -8,7 +8,6 @@ import (
 	sso "muster/feature/identity/sso/state"
 	"muster/feature/identity/sso/state/ssopb"
 	message "muster/feature/messaging/message/state"
-	"muster/fsm/cluster"
 	"muster/fsm/token"
 	"muster/internal/jid"
 	"muster/log"
@@ -25,18 +24,11 @@ func (n *Node) endSessions(ctx context.Context, who jid.JID) error {
 func (n *Node) revokeLoginTokens(ctx context.Context, who jid.JID) error {
 	name, state := who.Bare().String(), n.router.State()
 
-	var entries []*log.Entry
-	if cluster.AtLeast(state, log.RevokeTokens) {
-		entries = append(entries, token.RevokeAllEntry(name))
-	}
+	entries := []*log.Entry{token.RevokeAllEntry(name)}
 	if who.IsBare() {
 		for _, s := range sso.Sessions(state, name) {
 			entries = append(entries, sso.EndEntry(&ssopb.End_Key{User: name, Id: s.Id}))
 		}
-	}
-
-	if len(entries) == 0 {
-		return nil
 	}
 	return n.router.Propose(ctx, entries...)
 }

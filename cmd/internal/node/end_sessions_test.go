@@ -2,13 +2,11 @@ package node
 
 import (
 	"slices"
-	"strings"
 	"testing"
 	"time"
 
 	"muster/cmd/internal/nodetest"
 	message "muster/feature/messaging/message/state"
-	"muster/log"
 )
 
 func TestEndingSessionsOfAFailedNode(t *testing.T) {
@@ -38,23 +36,21 @@ func TestEndingSessionsOfAFailedNode(t *testing.T) {
 }
 
 func TestEndingSessionsRevokesTokens(t *testing.T) {
-	for _, version := range []log.ClusterVersion{log.RevokeTokens - 1, log.RevokeTokens} {
-		nodetest.Run(t, func(t *testing.T) {
-			l := newLabAt(t, "local", version)
-			newToken := grantKinds[slices.IndexFunc(grantKinds, func(k grantKind) bool { return k.name == "FAST token" })].obtain
-			fast := newToken(l)
-			saml := l.bearerWorks(l.newIdP().enable().logIn("chat", "lea", "").chatToken())
-			if !fast() || !saml() {
-				t.Fatal("a token never works")
-			}
+	nodetest.Run(t, func(t *testing.T) {
+		l := newLab(t, "local")
+		newToken := grantKinds[slices.IndexFunc(grantKinds, func(k grantKind) bool { return k.name == "FAST token" })].obtain
+		fast := newToken(l)
+		saml := l.bearerWorks(l.newIdP().enable().logIn("chat", "lea", "").chatToken())
+		if !fast() || !saml() {
+			t.Fatal("a token never works")
+		}
 
-			warned := strings.Contains(l.admin("DELETE", "/sessions?address=lea@x.test", ""), "tokens remain valid")
-			if remains := version < log.RevokeTokens; fast() != remains || warned != remains || saml() {
-				t.Errorf("version %d: FAST token works: %v; SAML token works: %v; warned: %v", version, fast(), saml(), warned)
-			}
-			if !newToken(l)() {
-				t.Error("a new token does not work")
-			}
-		})
-	}
+		l.admin("DELETE", "/sessions?address=lea@x.test", "")
+		if fast() || saml() {
+			t.Errorf("FAST token works: %v; SAML token works: %v", fast(), saml())
+		}
+		if !newToken(l)() {
+			t.Error("a new token does not work")
+		}
+	})
 }

@@ -212,7 +212,7 @@ func BenchmarkPeering(b *testing.B) {
 	b.ReportMetric(slowest.Seconds(), "new-user-max-s")
 }
 
-func TestPeerBelowTheServingVersionRaisesAnAlarm(t *testing.T) {
+func TestOutdatedPeerRaisesAnAlarm(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		network := simnet.New(1)
 		a := newPeerCluster(t, resolver{network.Host("a.test")}, "a.test")
@@ -238,11 +238,8 @@ func TestPeerBelowTheServingVersionRaisesAnAlarm(t *testing.T) {
 		}
 
 		expect("")
-		answer("8", nil)
-		expect("has cluster version 8, and peering requires 9")
 		answer("", fault.New(fault.NotSupported, "peer.accept", "", ""))
-		expect("is unknown, because releases before 2.0 do not report it. Check with muster cluster version on the peer")
-		expect("ends when the peer is upgraded")
+		expect("runs a release older than 2.0")
 		answer("9", nil)
 		expect("")
 	})

@@ -152,7 +152,7 @@ var restoredViews = map[string]restoredView{
 	"audit log":        {"audit.notes audit.count", only(`room\.\w+`, viaOperation("audit.list", `{"text":"room."}`)), "room.create"},
 	"SFTP client key":  {"", viaOperation("file.key", "{}"), "ssh-ed25519"},
 	"component secret": {"", only(`"secret": ?"\w+"`, viaOperation("component.list", "{}")), "secret"},
-	"SNMPv3 engine":    {"", only(`engine 0x\w+`, viaOperation("alarm.test", `{"channel":"snmp"}`)), "engine 0x"},
+	"SNMPv3 engine":    {"cluster.variables", only(`engine 0x\w+`, viaOperation("alarm.test", `{"channel":"snmp"}`)), "engine 0x"},
 	"SCRAM decoy salt": {"", only(`,s=[^,]*`, (*lab).scramChallenge), ",s="},
 
 	"followed groups":  {"groups.followed groups.followers groups.follow-links", viaIQ("lea", "type='get'", "<groups xmlns='urn:muster:groups:0'/>"), "<followed"},
@@ -181,6 +181,7 @@ var otherTables = map[string]string{
 	"roles.ended":                                "the console session that was logged out",
 	"restore.info":                               "written by the restore; TestTrialRestore",
 	"restore.deferred":                           "written after the restore; TestTrialRestore",
+	"files.ended":                                "written only by an upgrade; TestDownloadsThatRelease19Ended",
 	"cluster.secrets":                            "restoredSecrets",
 
 	"compliance.limits compliance.facts compliance.released": "rewritten or consulted after the restore; TestHarmlessRetentionChanges and the tests of feature/compliance/postgres",
@@ -235,7 +236,7 @@ var restoredSecrets = map[string]string{
 	"outbound.proxy": "integration.proxy-password", "sso.key": "", "postgresql.password": "postgresql.password", "journal.password": "journal.password",
 	"acme.eab": "acme.secret", "ldap.bind": "directory.password", "files.bucket": "file.secret bucket", "files.copies": "file.secret copies",
 	"notify.webhook": "alarm.secret webhook", "notify.mail": "alarm.secret mail", "notify.snmp": "alarm.secret snmp", "notify.snmp-privacy": "alarm.secret snmp-privacy",
-	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", "csr.keys": "", "notify.snmp.tested": "", pki.SecretFakeSalt: "",
+	"callmanager.password": "sync.password", "callmanager.password.berlin": "", "certificate": "", "csr.keys": "", pki.SecretFakeSalt: "",
 }
 
 // transientSecrets are operations whose secret input is not stored as a cluster secret, or only through another operation.
@@ -249,8 +250,7 @@ var keyUsers = strings.Fields(`
 	feature/compliance/journal/operations.go feature/compliance/postgres/operations.go cmd/internal/node/peering.go edges/sip/federation/request.go
 	cmd/internal/node/backup.go cmd/internal/node/console.go cmd/internal/node/diagnose.go cmd/internal/node/ldap.go cmd/internal/node/edges.go
 	cmd/internal/node/files.go cmd/internal/node/operate/certificates.go cmd/internal/node/operate/certificate_request.go cmd/internal/node/secrets.go
-	cmd/internal/node/operate/raise_time.go
-	cmd/internal/node/env.go feature/operations/notify/checklist.go feature/operations/integrations/operations.go internal/outside/suspension.go
+	cmd/internal/node/env.go feature/operations/integrations/operations.go internal/outside/suspension.go
 	edges/http/console/session.go edges/s2s/component.go edges/s2s/dialback.go edges/sip/auth.go edges/xmpp/sasl2.go edges/xmpp/tokens.go
 	feature/operations/backups/destination.go feature/operations/backups/operations.go feature/presence/calendar/operations.go feature/telephony/turn/turn.go feature/identity/directory/directory.go
 	feature/filetransfer/files/storage_operations.go feature/filetransfer/files/slot.go feature/operations/notify/notify.go feature/identity/sso/operations.go feature/identity/sso/sp.go feature/telephony/cucm/operations.go`)

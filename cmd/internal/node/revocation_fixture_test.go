@@ -58,12 +58,10 @@ type lab struct {
 	bindError atomic.Pointer[ldap.Error] // the result of LDAP binds; nil: success
 }
 
-func newLab(t *testing.T, account string) *lab { return newLabAt(t, account, log.NewestVersion) }
-
-func newLabAt(t *testing.T, account string, version log.ClusterVersion) *lab {
+func newLab(t *testing.T, account string) *lab {
 	ca := nodetest.NewCA(t)
 	c := nodetest.Config(t, "n1", nodetest.Domain, ca)
-	(&machine{t: t, conf: c}).seedRelease(version)
+	(&machine{t: t, conf: c}).seedRelease(log.NewestVersion)
 	for _, listeners := range c.Edges {
 		for i := range listeners {
 			listeners[i].Address = nodetest.Address(t)

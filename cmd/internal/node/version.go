@@ -10,6 +10,7 @@ import (
 	"muster/edges/http/adminapi"
 	records "muster/feature/records/state"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/log"
@@ -52,8 +53,11 @@ func (n *Node) outdatedMembers() (names []string) {
 
 func belowServing(member cluster.Node) bool { return member.NewestVersion < log.ServingVersion }
 
-// raiseToServing raises the data of an earlier release to the version at which services start. Only a start entry
-// records a node's release, and it also gives the node users. So no node commits one until all members can follow.
+// raiseToServing raises the data of an earlier release to the highest version that all members have recorded: the
+// serving version if one of them has run the previous release, and else the newest, since there is nothing to roll back to.
+//
+// Only a start entry records a node's release, and it also gives the node users. So no node commits one until all
+// members can follow.
 func (n *Node) raiseToServing() {
 	for n.machine.Version() < log.ServingVersion && n.tick(dutyStep) {
 		if !n.controlProgress.caughtUp() || len(n.outdatedMembers()) > 0 {
@@ -76,16 +80,36 @@ func (n *Node) stepToServing() error {
 			return err
 		}
 	}
-	if slices.ContainsFunc(cluster.Nodes(n.machine), belowServing) {
+	if err := reach(n.ctx, n.group); err != nil {
+		return err
+	}
+
+	possible := log.NewestVersion
+	for _, member := range cluster.Nodes(n.machine) {
+		possible = min(possible, member.NewestVersion)
+	}
+	if possible < log.ServingVersion || n.machine.Version() >= log.ServingVersion {
 		return nil
 	}
-	return n.raiseTo(n.ctx, log.ServingVersion)
+
+	if possible > log.ServingVersion {
+		return n.raiseTo(n.ctx, possible)
+	}
+	hide, err := config.HideGroupsEntry()
+	if err != nil {
+		return err
+	}
+	return n.raiseTo(n.ctx, possible, hide)
 }
 
-// raiseTo raises the cluster version without an administrator. It succeeds if another node was first.
-func (n *Node) raiseTo(ctx context.Context, v log.ClusterVersion) error {
+// raiseTo raises the cluster version without an administrator, in one record with any further entries. It succeeds if
+// another node was first.
+func (n *Node) raiseTo(ctx context.Context, v log.ClusterVersion, with ...*log.Entry) error {
 	ctx = operation.As(ctx, operation.Caller{Name: n.identity.Name, Surface: "system"})
-	_, err := n.propose(ctx, cluster.VersionEntry(v))
+	results, err := proposer{n}.Propose(ctx, append([]*log.Entry{cluster.VersionEntry(v)}, with...)...)
+	if err == nil {
+		err = results[0].Err
+	}
 	if fault.Is(err, fault.Conflict) {
 		return nil
 	} else if err != nil {
@@ -115,26 +139,30 @@ func (n *Node) admitChange(ctx context.Context, o operation.Operation) error {
 	return fault.New(fault.Unavailable, o.Name, "", "this node is still starting and cannot accept changes; try again in a moment")
 }
 
-// restartRollbackPeriod runs before a node's start is committed. If that is its first with this release, the cluster
+// restartRollbackPeriod runs before a node's start is committed. If its last was with the previous release, the cluster
 // keeps its version for the rollback period from now on.
 func (n *Node) restartRollbackPeriod(ctx context.Context) error {
 	me, member := cluster.NodeByID(n.machine, n.identity.NodeID)
-	if !member || me.NewestVersion >= log.NewestVersion {
+	if !member || me.NewestVersion != log.ServingVersion {
 		return nil
 	}
 	return n.Operator().DelayRaise(ctx, operate.RollbackPeriod)
 }
 
-// raiseJob raises the cluster to the newest version when the rollback period has ended.
+// raiseJob raises the cluster to the newest version when the rollback period has ended, and completes that raise.
 func (n *Node) raiseJob() jobs.Job {
 	return jobs.Job{Name: "cluster-version", Where: jobs.ControlLeader, Every: raiseCheck, Delayed: true, Event: "version_not_raised",
 		Step: func(ctx context.Context) (bool, error) { return false, n.raiseIfDue(ctx) }}
 }
 
 func (n *Node) raiseIfDue(ctx context.Context) error {
+	if n.machine.Version() >= log.NewestVersion {
+		return n.unsealVariables(ctx)
+	}
+
 	// A node that is down may be in the middle of a rollback, which its row shows only once it has started.
 	unready := func(member cluster.Node) bool { return !member.Up || member.NewestVersion < log.NewestVersion }
-	if n.machine.Version() >= log.NewestVersion || slices.ContainsFunc(cluster.Nodes(n.machine), unready) {
+	if slices.ContainsFunc(cluster.Nodes(n.machine), unready) {
 		return nil
 	}
 

@@ -91,7 +91,7 @@ func newCluster(t testing.TB, n uint32, before ...any) *world {
 	return newClusterAt(t, log.NewestVersion, n, before...)
 }
 
-// newClusterAt is newCluster, created at a cluster version. An older one is raised to log.ServingVersion.
+// newClusterAt is newCluster, created at a cluster version.
 func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...any) *world {
 	w := &world{t: t, net: simnet.New(1), nodes: map[uint32]*node{}, clients: map[string]*client{}}
 	for id := uint32(1); id <= n; id++ {
@@ -106,9 +106,6 @@ func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...
 	}
 	for id := uint32(1); id <= n; id++ {
 		w.nodes[id].incarnation = cluster.IncarnationResult(w.must(cluster.StartEntry(id, "1.2.3", log.NewestVersion)).Value)
-	}
-	if version < log.ServingVersion {
-		w.must(cluster.VersionEntry(log.ServingVersion))
 	}
 	w.must(config.AddDomainEntry(domain))
 	for id := uint32(1); id <= n; id++ {

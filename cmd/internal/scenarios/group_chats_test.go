@@ -96,6 +96,7 @@ func TestGroupChats(t *testing.T) {
 	})
 	withGroupChats(t, "an upgrade keeps the restriction", rooms.GroupChatsSince-1, func(m *mucRig) {
 		m.step("set rooms.create administrators")
+		m.must(cluster.VersionEntry(log.ServingVersion))
 		m.has(m.startGroupChat("alice", 1), "only administrators")
 		m.must(config.SetEntry("rooms.group_chats_for_all", "true", 0))
 		m.has(m.startGroupChat("alice", 1), iqAccepted)

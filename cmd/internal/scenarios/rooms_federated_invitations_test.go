@@ -1,7 +1,6 @@
 package scenarios_test
 
 import (
-	"context"
 	"fmt"
 	"regexp"
 	"slices"
@@ -45,34 +44,17 @@ func TestDirectInvitationKeepsItsPlace(t *testing.T) {
 	})
 }
 
-// An occupant without an invitation stays after a failover only if an earlier release wrote the room's copy.
-func TestEarlierGuestsStay(t *testing.T) {
-	for name, entitled := range map[string]bool{"earlier release": false, "withdrawn during the failover": true} {
-		withRoom(t, name, "", func(m *mucRig) {
-			m.mediate("alice", "invite", remoteJID)
-			m.has(m.join(remoteUser, ""), selfCode)
-			time.Sleep(5 * time.Second)
-			m.die(3)
-			m.must(state.SetEntry(state.Change{Room: m.room, People: []state.Person{{JID: remoteJID, Affiliation: state.None}}}))
-			if !entitled {
-				seat := `{"jid":"` + remoteJID + `/pc","nick":"dan","mark":"0 participant  dan"}`
-				ctx, cancel := context.WithTimeout(m.t.Context(), time.Second) // node 3 never answers
-				defer cancel()
-				m.nodes[1].router.CallNodes(ctx, "rooms.copy", []byte(`{"room":"`+m.room.String()+`","seats":[`+seat+`]}`))
-			}
-			m.down(3)
-			time.Sleep(10 * time.Second)
+func TestInvitationWithdrawnDuringFailover(t *testing.T) {
+	withRoom(t, "the guest is removed", "", func(m *mucRig) {
+		m.mediate("alice", "invite", remoteJID)
+		m.has(m.join(remoteUser, ""), selfCode)
+		time.Sleep(5 * time.Second)
+		m.die(3)
+		m.must(state.SetEntry(state.Change{Room: m.room, People: []state.Person{{JID: remoteJID, Affiliation: state.None}}}))
+		m.down(3)
+		time.Sleep(10 * time.Second)
 
-			if entitled {
-				m.has(m.received(remoteUser), `code="321"`)
-				m.wantInvited()
-				return
-			}
-			m.lacks(m.received(remoteUser), `code="321"`)
-			m.has(m.post(remoteUser, "1", "<body>still here</body>"), "stanza-id")
-			m.wantInvited(remoteJID)
-			m.affiliate(remoteJID, "none")
-			m.has(m.received(remoteUser), `code="321"`)
-		})
-	}
+		m.has(m.received(remoteUser), `code="321"`)
+		m.wantInvited()
+	})
 }

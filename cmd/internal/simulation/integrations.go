@@ -81,7 +81,8 @@ func (o operator) notifySyslog() bool {
 	if !o.set("notify.syslog", "tcp://"+address) {
 		return false
 	}
-	time.Sleep(2 * time.Second) // for the job that sends alarms
+	o.run("alarm.test", input{"channel": "syslog"}) // stores a variable
+	time.Sleep(2 * time.Second)                     // for the job that sends alarms
 	return o.reset("notify.syslog")
 }
 

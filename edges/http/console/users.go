@@ -440,12 +440,8 @@ func endSessions(q *request) error {
 	if resource := q.PostFormValue("resource"); resource != "" {
 		address += "/" + resource
 	}
-	done, err := execute(q, adminapi.OpSessionsEnd, adminapi.EndSessions{Address: address})
-	if err != nil {
+	if _, err := execute(q, adminapi.OpSessionsEnd, adminapi.EndSessions{Address: address}); err != nil {
 		return q.again(showUser, err)
-	}
-	if done.Warning != "" {
-		return q.done(userURL(q.PathValue("user")), "user.endedtokensremain")
 	}
 	return q.done(userURL(q.PathValue("user")), "user.ended")
 }

@@ -30,12 +30,11 @@ type export struct {
 	// Members has, by party key, the members of the wall groups in Walls, and this cluster's members of the other groups of any wall in the mesh.
 	// Deleted members who can be restored are listed by alias, so that a restore puts them behind the walls at once.
 	// It also has state.Followed for the predecessors of each member.
-	Members  map[string][]string
-	Enforces bool // always true; a peer of release 1.9 raises an alarm otherwise
+	Members map[string][]string
 }
 
 func exportOf(r fsm.Reader) export {
-	out := export{Walls: state.AllWalls(r), Members: map[string][]string{}, Enforces: true}
+	out := export{Walls: state.AllWalls(r), Members: map[string][]string{}}
 	all := meshWalls(r)
 	restorable := sync.OnceValue(func() map[string][]groups.Member { return groups.RestorableMembers(r) })
 

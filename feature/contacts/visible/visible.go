@@ -16,12 +16,10 @@ import (
 	groups "muster/feature/identity/groups/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -36,8 +34,8 @@ const contactGroups = "@contacts"
 var (
 	Who = config.Enum("search.who", "everyone", []string{"everyone", "administrators", "nobody"}, config.Cluster,
 		"Who may search for users from a client (XEP-0055). User groups are visible only with everyone.")
-	chosen = config.String("search.groups", contactGroups, nil, config.Cluster,
-		"User groups that users can find, add to their contacts and mention, separated by commas: @contacts, Ward *, Legal. @contacts stands for the groups of ldap.groups, and * for any text. A group that an ethical wall or role uses requires its exact name, as does one under a legal hold that is no shared roster group. Empty: none.").Items(",").Long()
+	chosen = config.String(config.VisibleGroups, contactGroups, nil, config.Cluster,
+		"User groups that users can find, add to their contacts and mention, separated by commas: @contacts, Ward *, Legal. @contacts stands for the groups of ldap.groups, and * for any text. A group that an ethical wall or role uses requires its exact name, as does one under a legal hold that is no shared roster group. Empty: none. An upgrade from cluster version 9 or lower sets @undecided, which also shows none.").Items(",").Long()
 )
 
 // Group is a visible group.
@@ -68,7 +66,7 @@ func (v *Groups) Use(state func() fsm.Reader) { v.state = state }
 // Tables returns the tables on which visibility depends.
 func Tables() []*fsm.Table { return slices.Clone(tables) }
 
-var tables = []*fsm.Table{groups.Groups, config.SettingTable, cluster.InfoTable, blocking.Walls, blocking.PeerWalls, compliance.HoldTable}
+var tables = []*fsm.Table{groups.Groups, config.SettingTable, blocking.Walls, blocking.PeerWalls, compliance.HoldTable}
 
 // Changes takes the changes of one log record.
 func (v *Groups) Changes(changes []fsm.Change) {
@@ -101,9 +99,20 @@ func (v *Groups) ByPublicID(id string) (Group, bool) {
 	return g, ok
 }
 
-func read(r fsm.Reader) (all []Group) {
-	names := config.SplitItems(chosen.Get(r, 0))
-	if len(names) == 0 || Who.Get(r, 0) != "everyone" || !cluster.AtLeast(r, log.Departments) {
+func read(r fsm.Reader) []Group { return selected(r, config.SplitItems(chosen.Get(r, 0))) }
+
+// HiddenByUpgrade returns the number of groups that are hidden only because no administrator has set search.groups
+// since an upgrade.
+func HiddenByUpgrade(r fsm.Reader) int {
+	if chosen.Get(r, 0) != config.UndecidedGroups {
+		return 0
+	}
+	return len(selected(r, []string{contactGroups}))
+}
+
+// selected returns the groups that a value of search.groups makes visible.
+func selected(r fsm.Reader, names []string) (all []Group) {
+	if len(names) == 0 || Who.Get(r, 0) != "everyone" {
 		return nil
 	}
 

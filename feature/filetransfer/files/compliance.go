@@ -67,7 +67,7 @@ func (f *Feature) HeldUploads(ctx context.Context, q *compliance.Query) (all []c
 	}
 
 	f.eachFile(ctx, "", func(file state.File) {
-		if served(file) || !held.Covers(file.Owner) {
+		if f.served(file) || !held.Covers(file.Owner) {
 			return
 		}
 

@@ -36,12 +36,12 @@ func (f *Feature) findHere(ctx context.Context, id string) (*blob.Content, error
 	if !ok && f.ours(id) {
 		file, ok = f.awaitRow(ctx, id)
 	}
-	if !ok || !served(file) {
+	if !ok || !f.served(file) {
 		return nil, errNoFile(id)
 	}
 
 	if picture, isThumbnail := f.pictureOf(file); isThumbnail {
-		if picture.ID == "" || !served(picture) {
+		if picture.ID == "" || !f.served(picture) {
 			return nil, errNoFile(id)
 		}
 		if err := f.judged(ctx, picture); err != nil {
@@ -52,8 +52,8 @@ func (f *Feature) findHere(ctx context.Context, id string) (*blob.Content, error
 }
 
 // served reports whether a file exists for users, and not only for compliance exports.
-func served(file state.File) bool {
-	return !file.Orphan && !file.Retracted
+func (f *Feature) served(file state.File) bool {
+	return !file.Orphan && !file.Retracted && !state.DownloadEnded(f.r.State(), file)
 }
 
 func (f *Feature) open(ctx context.Context, file state.File, during outage) (*blob.Content, error) {

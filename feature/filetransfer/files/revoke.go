@@ -16,7 +16,7 @@ func (f *Feature) loginMark(owner string) (mark string, active bool) {
 
 // checkOwner refuses a slot whose owner's login was revoked after it was issued.
 func (f *Feature) checkOwner(s slot) error {
-	if mark, active := f.loginMark(s.Owner); !active || s.Login != "" && s.Login != mark {
+	if mark, active := f.loginMark(s.Owner); !active || s.Login != mark {
 		return fault.New(fault.Forbidden, "file.put", s.ID, "the upload slot was revoked; log in and request a new one")
 	}
 	return nil

@@ -24,7 +24,7 @@ type slot struct {
 	Type  string `json:"t"`
 	Until int64  `json:"u"` // Unix seconds
 
-	Login string `json:"l,omitempty"` // see loginMark; empty in slots of earlier releases
+	Login string `json:"l"` // see loginMark
 }
 
 var (

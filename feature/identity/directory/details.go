@@ -7,10 +7,8 @@ import (
 	"time"
 
 	details "muster/feature/identity/details/state"
-	"muster/fsm/cluster"
 	"muster/internal/model/person"
 	"muster/internal/outside"
-	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -25,8 +23,7 @@ func (f *Feature) detailsJob() router.Job {
 		refusal error // of the last reading
 	)
 	step := func(ctx context.Context) (bool, error) {
-		wanted := f.setting("search.directory") == "true" && cluster.AtLeast(f.router.State(), log.Departments)
-		if !wanted || f.syncsUsers() || f.checkSync() != nil {
+		if f.setting("search.directory") != "true" || f.syncsUsers() || f.checkSync() != nil {
 			last, refusal = time.Time{}, nil
 			return false, nil
 		}
@@ -51,12 +48,7 @@ func (f *Feature) detailsJob() router.Job {
 
 // writeDetails makes the accounts' details equal to their entries'. An administrator's stay while LDAP has none.
 func (s *syncRun) writeDetails(ctx context.Context, pl *userPlan) error {
-	r := s.router.State()
-	if !cluster.AtLeast(r, log.Departments) {
-		return nil
-	}
-
-	all := details.All(r)
+	all := details.All(s.router.State())
 	var changes []details.Change
 	for name := range pl.accounts { // order: independent rows
 		stored, listed := all[name], detailsOf(pl.entryOf[name])

@@ -138,7 +138,7 @@ func withStep(steps []tracing.TraceStep, s tracing.TraceStep) []tracing.TraceSte
 }
 
 // traceOfStep returns the message that a step names; nil if the query does not ask for it. Nodes also return the steps
-// of a JID's other accounts, and those of earlier releases ignore With.
+// of a JID's other accounts.
 func (f *Feature) traceOfStep(q *tracing.TraceQuery, s tracing.TraceStep) *tracing.Trace {
 	from, to := f.holderAt(s.From, s.At), f.holderAt(s.To, s.At)
 	if s.From == "" || !selects(q, from, to, s.ID) {

@@ -136,7 +136,7 @@ func (r *room) access(c *router.Ctx, who jid.JID) access {
 	if r.f.isRemote(who) {
 		stored, _ := state.Get(c.State(), r.jid)
 		a.outsider = !stored.Federated
-		a.invited = r.earlierGuests[bare] || slices.Contains(stored.Invited, bare.String())
+		a.invited = slices.Contains(stored.Invited, bare.String())
 	}
 	return a
 }

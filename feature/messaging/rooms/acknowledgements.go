@@ -56,9 +56,6 @@ func (r *room) withRequest(c *router.Ctx, o *occupant, out *stanza.Packet, asks 
 	if !asks && earlier.ID == "" || !isPost(out) {
 		return out, nil, nil
 	}
-	if err := checkDepartments(c.State()); err != nil {
-		return nil, nil, stanza.FromFault(err)
-	}
 	if acks.Count(c.Messages(), r.jid.String()) >= acks.MaxRequests {
 		return nil, nil, stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("this room has reached the limit of %d requests for acknowledgement in a year; send the message without one", acks.MaxRequests))
 	}
@@ -146,11 +143,6 @@ func (f *Feature) acknowledgeAtAccount(c *router.Ctx, iq *stanza.Packet) {
 
 // acknowledge answers once the acknowledgement is committed. The log decides whether the sender was asked.
 func (f *Feature) acknowledge(c *router.Ctx, iq *stanza.Packet, room jid.JID, id string) {
-	if err := checkDepartments(c.State()); err != nil {
-		c.ReplyFault(iq, err)
-		return
-	}
-
 	var notice []byte
 	write := func(ctx context.Context) (err error) {
 		select { // a crowd waits here, and not in the log's queue, where chat would wait behind it

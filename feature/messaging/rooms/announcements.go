@@ -10,12 +10,10 @@ import (
 	"muster/feature/messaging/revision"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/phrase"
-	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -34,29 +32,12 @@ const (
 const textOnlyPosters = "only the owners, admins and named posters can post in a room for announcements"
 
 var (
-	textNeedsVersion    = phrase.New("room.announcements-version", "announcements and acknowledgements require cluster version 10; finish the upgrade with muster cluster version raise")
 	textPostersAdded    = phrase.New("room.posters-added", "The posters were added. They are members of the room.")
 	textPostersInactive = phrase.New("room.posters-inactive", "The posters were added, but the room is not for announcements. Turn that on with muster room configure --announcements true.")
 	textPostersRemoved  = phrase.New("room.posters-removed", "The posters were removed. They stay members of the room, except for a group that was added only as a poster.")
 	textNoPosters       = phrase.New("room.no-posters", "name at least one user or a group")
 	textNotPoster       = phrase.New("room.not-poster", "%s is not a poster in this room; see muster room show")
 )
-
-// checkDepartments refuses what nodes of an earlier release would not enforce.
-func checkDepartments(r fsm.Reader) error {
-	if cluster.AtLeast(r, log.Departments) {
-		return nil
-	}
-	return fault.New(fault.NotAllowed, "room", "announcements", textNeedsVersion.Text())
-}
-
-// checkAnnouncements is checkDepartments for a configuration.
-func checkAnnouncements(r fsm.Reader, cfg *state.Config) error {
-	if !cfg.Announcements {
-		return nil
-	}
-	return checkDepartments(r)
-}
 
 func (r *room) isPoster(c *router.Ctx, who jid.JID) bool {
 	return r.config.Announcements && state.IsPoster(c.State(), r.jid, who)
@@ -210,9 +191,6 @@ func (f *Feature) opRemovePoster(ctx context.Context, q *roomsapi.RoomPosters) (
 
 func (f *Feature) changePosters(ctx context.Context, op string, q *roomsapi.RoomPosters, remove bool) (room state.Room, err error) {
 	r := f.r.State()
-	if err := checkDepartments(r); err != nil {
-		return room, err
-	}
 	if room, err = f.roomForGroups(op, q.Room); err != nil {
 		return room, err
 	}

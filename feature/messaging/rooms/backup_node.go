@@ -33,7 +33,7 @@ type copied struct {
 	Mark       string `json:"mark,omitempty"`
 	Presence   []byte `json:"presence,omitempty"`
 	OccupantID string `json:"occupant_id,omitempty"`
-	Entitled   bool   `json:"entitled,omitempty"` // has a stored right to be there; earlier releases required none
+	Entitled   bool   `json:"entitled,omitempty"` // always true; release 2.0 invites a federated occupant otherwise
 }
 
 // update is what the backup is told.

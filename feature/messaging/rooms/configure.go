@@ -26,9 +26,6 @@ func (f *Feature) opConfigure(ctx context.Context, q *roomsapi.RoomConfigure) (*
 	if err := applyOptions(cfg, q); err != nil {
 		return nil, err
 	}
-	if err := checkAnnouncements(f.r.State(), cfg); err != nil {
-		return nil, err
-	}
 	return &roomsapi.Done{}, f.change(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent))})
 }
 

@@ -203,10 +203,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if who.may(toRead) && acks.Count(c.Messages(), r.jid.String()) > 0 {
 		features = append(features, featureRequests)
 	}
-	if checkDepartments(c.State()) == nil {
-		features = append(features, nsAcknowledge)
-	}
-	features = append(features, nsPins)
+	features = append(features, nsAcknowledge, nsPins)
 	for _, f := range features {
 		b.Leaf("feature", "", "var", f)
 	}

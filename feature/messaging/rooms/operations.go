@@ -195,9 +195,6 @@ func (f *Feature) opCreate(ctx context.Context, q *roomsapi.RoomNew) (*roomsapi.
 	if err := applyToNew(cfg, q); err != nil {
 		return nil, err
 	}
-	if err := checkAnnouncements(f.r.State(), cfg); err != nil {
-		return nil, err
-	}
 
 	people := []state.Person{{JID: owner.Bare().String(), Affiliation: state.Owner}}
 	if err := f.create(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent)), People: people}); err != nil {

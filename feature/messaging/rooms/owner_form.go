@@ -121,9 +121,6 @@ func (r *room) read(c *router.Ctx, form stanza.Form, by jid.JID) (ch state.Chang
 	if ch.Posters, refusal = r.readPosters(c, form, by); refusal != nil {
 		return ch, refusal
 	}
-	if err := checkDepartments(c.State()); err != nil && (cfg.Announcements || len(ch.Posters) > 0) {
-		return ch, stanza.FromFault(err)
-	}
 
 	ch.People, refusal = r.readPeople(c, form, by)
 	return ch, refusal

@@ -41,7 +41,7 @@ func (r *room) copyOf(s *seat) copied {
 	had := copied{JID: s.jid.String(), Nick: s.who.nick, Heard: s.heard, Changed: s.who.changed.Time, Shown: r.presenceCopy(s)}
 	if s.isRemote() {
 		had.Mark, had.Presence = sessionAttr{since: s.heard, role: s.who.role, nick: s.who.nick}.String(), s.status
-		had.OccupantID, had.Entitled = s.who.id, !r.earlierGuests[s.who.user]
+		had.OccupantID, had.Entitled = s.who.id, true
 	}
 	return had
 }

@@ -17,7 +17,6 @@ import (
 	records "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/gramindex"
-	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -161,7 +160,7 @@ func (f *Feature) withView(fn func(view fsm.Reader) error) error {
 	defer release()
 
 	view, ok := r.(*fsm.View)
-	if !ok || view.Version() < log.SearchIndex || fsm.DerivedOf(view) == nil {
+	if !ok || fsm.DerivedOf(view) == nil {
 		return jobs.ErrSkipped
 	}
 	return fn(view)

@@ -14,7 +14,6 @@ import (
 	message "muster/feature/messaging/message/state"
 	records "muster/feature/records/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/internal/gramindex"
 	"muster/log"
@@ -180,40 +179,29 @@ func TestFilesFollowTheirRows(t *testing.T) {
 	}
 }
 
-func TestIndexingWaits(t *testing.T) {
-	for name, c := range map[string]struct {
-		version  log.ClusterVersion
-		hasSpace bool
-	}{
-		"for the cluster version": {log.SearchIndex - 1, true},
-		"for disk space":          {log.SearchIndex, false},
-	} {
-		t.Run(name, func(t *testing.T) {
-			r := newFilledRig(t, c.version)
-			segments := func() (inLog, inImported int) {
-				r.view(func(v *fsm.View) {
-					inLog, inImported = len(records.SearchIndex(v).Segments()), len(message.ImportedIndex(v, room).Segments())
-				})
-				return inLog, inImported
-			}
-
-			r.hasSpace = func() bool { return c.hasSpace }
-			_ = r.review(t.Context(), r.now) // a sweep needs no space
-			for _, err := range []error{r.follow(t.Context()), r.review(t.Context(), r.now)} {
-				if !errors.Is(err, jobs.ErrSkipped) {
-					t.Errorf("the job returned %v", err)
-				}
-			}
-			if inLog, inImported := segments(); inLog+inImported > 0 {
-				t.Errorf("while waiting: %d and %d segments", inLog, inImported)
-			}
-
-			r.hasSpace = func() bool { return true }
-			r.apply(cluster.MessageVersionEntry(log.SearchIndex))
-			r.catchUp(r.now)
-			if inLog, inImported := segments(); inLog == 0 || inImported == 0 {
-				t.Errorf("afterwards: %d and %d segments", inLog, inImported)
-			}
+func TestIndexingWaitsForDiskSpace(t *testing.T) {
+	r := newFilledRig(t, log.SearchIndex)
+	segments := func() (inLog, inImported int) {
+		r.view(func(v *fsm.View) {
+			inLog, inImported = len(records.SearchIndex(v).Segments()), len(message.ImportedIndex(v, room).Segments())
 		})
+		return inLog, inImported
+	}
+
+	r.hasSpace = func() bool { return false }
+	_ = r.review(t.Context(), r.now) // a sweep needs no space
+	for _, err := range []error{r.follow(t.Context()), r.review(t.Context(), r.now)} {
+		if !errors.Is(err, jobs.ErrSkipped) {
+			t.Errorf("the job returned %v", err)
+		}
+	}
+	if inLog, inImported := segments(); inLog+inImported > 0 {
+		t.Errorf("while waiting: %d and %d segments", inLog, inImported)
+	}
+
+	r.hasSpace = func() bool { return true }
+	r.catchUp(r.now)
+	if inLog, inImported := segments(); inLog == 0 || inImported == 0 {
+		t.Errorf("afterwards: %d and %d segments", inLog, inImported)
 	}
 }

@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/feature/operations/notify/state"
+	"muster/fsm/cluster"
 	"muster/internal/draft"
 	"muster/internal/phrase"
 )
@@ -16,8 +17,12 @@ var (
 	textUntested      = phrase.New("checklist.alarms.untested", "The saved %s destination has not accepted a test alarm. Send one with muster test alarm.")
 )
 
-// testedName is the secret that holds the destination of a channel's last successful test. A webhook's URL may contain a token.
+// testedName is the cluster variable that holds the destination of a channel's last successful test.
 func testedName(channel string) string { return secretName(channel) + ".tested" }
+
+func (f *Feature) tested(channel string) (string, error) {
+	return cluster.Variable(f.r.State(), testedName(channel), f.vault.Open)
+}
 
 // target identifies where a channel delivers; "" if it is off.
 func (f *Feature) target(channel string) string {
@@ -33,12 +38,16 @@ func (f *Feature) recordTest(ctx context.Context, channel, target string, passed
 	if !passed {
 		target = ""
 	}
-	if before, _ := f.vault.Open(testedName(channel)); before == target || draft.In(ctx) { // an unreadable one is replaced
+	if before, _ := f.tested(channel); before == target || draft.In(ctx) { // an unreadable one is replaced
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, recordTime)
 	defer cancel()
-	if err := f.r.StoreSecret(ctx, testedName(channel), target); err != nil {
+	entry, err := cluster.VariableEntry(f.r.State(), testedName(channel), target, f.vault.Seal)
+	if err == nil {
+		err = f.r.Propose(ctx, entry)
+	}
+	if err != nil {
 		f.r.Logger().Warn("alarm_test_not_recorded", "channel", channel, "error", err)
 	}
 }
@@ -52,7 +61,7 @@ func (f *Feature) Unfinished(context.Context) (problem string, err error) {
 		if target == "" {
 			continue
 		}
-		tested, err := f.vault.Open(testedName(channel))
+		tested, err := f.tested(channel)
 		switch failure, failing := active[alarmFailed+channel]; {
 		case err != nil:
 			return "", err

@@ -1016,6 +1016,58 @@ func (x *Secret) GetSealed() []byte {
 	return nil
 }
 
+type Variable struct {
+	state         protoimpl.MessageState `protogen:"open.v1"`
+	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
+	Value         string                 `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"` // empty: delete the variable
+	unknownFields protoimpl.UnknownFields
+	sizeCache     protoimpl.SizeCache
+}
+
+func (x *Variable) Reset() {
+	*x = Variable{}
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[18]
+	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+	ms.StoreMessageInfo(mi)
+}
+
+func (x *Variable) String() string {
+	return protoimpl.X.MessageStringOf(x)
+}
+
+func (*Variable) ProtoMessage() {}
+
+func (x *Variable) ProtoReflect() protoreflect.Message {
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[18]
+	if x != nil {
+		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
+		if ms.LoadMessageInfo() == nil {
+			ms.StoreMessageInfo(mi)
+		}
+		return ms
+	}
+	return mi.MessageOf(x)
+}
+
+// Deprecated: Use Variable.ProtoReflect.Descriptor instead.
+func (*Variable) Descriptor() ([]byte, []int) {
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
+}
+
+func (x *Variable) GetName() string {
+	if x != nil {
+		return x.Name
+	}
+	return ""
+}
+
+func (x *Variable) GetValue() string {
+	if x != nil {
+		return x.Value
+	}
+	return ""
+}
+
 type Service struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Node          uint32                 `protobuf:"varint,1,opt,name=node,proto3" json:"node,omitempty"`
@@ -1027,7 +1079,7 @@ type Service struct {
 
 func (x *Service) Reset() {
 	*x = Service{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[18]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1039,7 +1091,7 @@ func (x *Service) String() string {
 func (*Service) ProtoMessage() {}
 
 func (x *Service) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[18]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1052,7 +1104,7 @@ func (x *Service) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Service.ProtoReflect.Descriptor instead.
 func (*Service) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{18}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *Service) GetNode() uint32 {
@@ -1087,7 +1139,7 @@ type Override struct {
 
 func (x *Override) Reset() {
 	*x = Override{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[19]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1099,7 +1151,7 @@ func (x *Override) String() string {
 func (*Override) ProtoMessage() {}
 
 func (x *Override) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[19]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1112,7 +1164,7 @@ func (x *Override) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Override.ProtoReflect.Descriptor instead.
 func (*Override) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{19}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *Override) GetNode() uint32 {
@@ -1147,7 +1199,7 @@ type Failover struct {
 
 func (x *Failover) Reset() {
 	*x = Failover{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[20]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1159,7 +1211,7 @@ func (x *Failover) String() string {
 func (*Failover) ProtoMessage() {}
 
 func (x *Failover) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[20]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1172,7 +1224,7 @@ func (x *Failover) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Failover.ProtoReflect.Descriptor instead.
 func (*Failover) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{20}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *Failover) GetNode() uint32 {
@@ -1207,7 +1259,7 @@ type Fallback struct {
 
 func (x *Fallback) Reset() {
 	*x = Fallback{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[21]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1219,7 +1271,7 @@ func (x *Fallback) String() string {
 func (*Fallback) ProtoMessage() {}
 
 func (x *Fallback) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[21]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1232,7 +1284,7 @@ func (x *Fallback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Fallback.ProtoReflect.Descriptor instead.
 func (*Fallback) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{21}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *Fallback) GetNode() uint32 {
@@ -1265,7 +1317,7 @@ type Balance struct {
 
 func (x *Balance) Reset() {
 	*x = Balance{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[22]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1277,7 +1329,7 @@ func (x *Balance) String() string {
 func (*Balance) ProtoMessage() {}
 
 func (x *Balance) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[22]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1290,7 +1342,7 @@ func (x *Balance) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Balance.ProtoReflect.Descriptor instead.
 func (*Balance) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{22}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *Balance) GetStop() bool {
@@ -1318,7 +1370,7 @@ type InfoRow struct {
 
 func (x *InfoRow) Reset() {
 	*x = InfoRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[23]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1330,7 +1382,7 @@ func (x *InfoRow) String() string {
 func (*InfoRow) ProtoMessage() {}
 
 func (x *InfoRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[23]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1343,7 +1395,7 @@ func (x *InfoRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use InfoRow.ProtoReflect.Descriptor instead.
 func (*InfoRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{23}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *InfoRow) GetId() string {
@@ -1438,7 +1490,7 @@ type NodeRow struct {
 
 func (x *NodeRow) Reset() {
 	*x = NodeRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[24]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1450,7 +1502,7 @@ func (x *NodeRow) String() string {
 func (*NodeRow) ProtoMessage() {}
 
 func (x *NodeRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[24]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1463,7 +1515,7 @@ func (x *NodeRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NodeRow.ProtoReflect.Descriptor instead.
 func (*NodeRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{24}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *NodeRow) GetName() string {
@@ -1581,7 +1633,7 @@ type FailoverRow struct {
 
 func (x *FailoverRow) Reset() {
 	*x = FailoverRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[25]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1593,7 +1645,7 @@ func (x *FailoverRow) String() string {
 func (*FailoverRow) ProtoMessage() {}
 
 func (x *FailoverRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[25]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1606,7 +1658,7 @@ func (x *FailoverRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use FailoverRow.ProtoReflect.Descriptor instead.
 func (*FailoverRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{25}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *FailoverRow) GetAway() uint32 {
@@ -1687,7 +1739,7 @@ type TransitionRow struct {
 
 func (x *TransitionRow) Reset() {
 	*x = TransitionRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[26]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1699,7 +1751,7 @@ func (x *TransitionRow) String() string {
 func (*TransitionRow) ProtoMessage() {}
 
 func (x *TransitionRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[26]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1712,7 +1764,7 @@ func (x *TransitionRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransitionRow.ProtoReflect.Descriptor instead.
 func (*TransitionRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{26}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *TransitionRow) GetAt() int64 {
@@ -1774,7 +1826,7 @@ type BalanceRow struct {
 
 func (x *BalanceRow) Reset() {
 	*x = BalanceRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[27]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1786,7 +1838,7 @@ func (x *BalanceRow) String() string {
 func (*BalanceRow) ProtoMessage() {}
 
 func (x *BalanceRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[27]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1799,7 +1851,7 @@ func (x *BalanceRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BalanceRow.ProtoReflect.Descriptor instead.
 func (*BalanceRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{27}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *BalanceRow) GetSince() int64 {
@@ -1825,7 +1877,7 @@ type TokenRow struct {
 
 func (x *TokenRow) Reset() {
 	*x = TokenRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[28]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1837,7 +1889,7 @@ func (x *TokenRow) String() string {
 func (*TokenRow) ProtoMessage() {}
 
 func (x *TokenRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[28]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1850,7 +1902,7 @@ func (x *TokenRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TokenRow.ProtoReflect.Descriptor instead.
 func (*TokenRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{28}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *TokenRow) GetExpires() int64 {
@@ -1870,7 +1922,7 @@ type GroupRow struct {
 
 func (x *GroupRow) Reset() {
 	*x = GroupRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[29]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1882,7 +1934,7 @@ func (x *GroupRow) String() string {
 func (*GroupRow) ProtoMessage() {}
 
 func (x *GroupRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[29]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1895,7 +1947,7 @@ func (x *GroupRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GroupRow.ProtoReflect.Descriptor instead.
 func (*GroupRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{29}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *GroupRow) GetNodes() []uint32 {
@@ -1923,7 +1975,7 @@ type AssignmentRow struct {
 
 func (x *AssignmentRow) Reset() {
 	*x = AssignmentRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[30]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1935,7 +1987,7 @@ func (x *AssignmentRow) String() string {
 func (*AssignmentRow) ProtoMessage() {}
 
 func (x *AssignmentRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[30]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1948,7 +2000,7 @@ func (x *AssignmentRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssignmentRow.ProtoReflect.Descriptor instead.
 func (*AssignmentRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{30}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AssignmentRow) GetHome() uint32 {
@@ -1982,7 +2034,7 @@ type CountRow struct {
 
 func (x *CountRow) Reset() {
 	*x = CountRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[31]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1994,7 +2046,7 @@ func (x *CountRow) String() string {
 func (*CountRow) ProtoMessage() {}
 
 func (x *CountRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[31]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2007,7 +2059,7 @@ func (x *CountRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CountRow.ProtoReflect.Descriptor instead.
 func (*CountRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{31}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *CountRow) GetHomes() uint64 {
@@ -2034,7 +2086,7 @@ type OverrideRow struct {
 
 func (x *OverrideRow) Reset() {
 	*x = OverrideRow{}
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[32]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2046,7 +2098,7 @@ func (x *OverrideRow) String() string {
 func (*OverrideRow) ProtoMessage() {}
 
 func (x *OverrideRow) ProtoReflect() protoreflect.Message {
-	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[32]
+	mi := &file_fsm_cluster_clusterpb_cluster_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2059,7 +2111,7 @@ func (x *OverrideRow) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OverrideRow.ProtoReflect.Descriptor instead.
 func (*OverrideRow) Descriptor() ([]byte, []int) {
-	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{32}
+	return file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *OverrideRow) GetUntil() int64 {
@@ -2143,7 +2195,10 @@ const file_fsm_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x04most\x18\x01 \x01(\rR\x04most\"4\n" +
 	"\x06Secret\x12\x12\n" +
 	"\x04name\x18\x01 \x01(\tR\x04name\x12\x16\n" +
-	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"Q\n" +
+	"\x06sealed\x18\x02 \x01(\fR\x06sealed\"4\n" +
+	"\bVariable\x12\x12\n" +
+	"\x04name\x18\x01 \x01(\tR\x04name\x12\x14\n" +
+	"\x05value\x18\x02 \x01(\tR\x05value\"Q\n" +
 	"\aService\x12\x12\n" +
 	"\x04node\x18\x01 \x01(\rR\x04node\x12\x18\n" +
 	"\aservice\x18\x02 \x01(\tR\aservice\x12\x18\n" +
@@ -2241,7 +2296,7 @@ func file_fsm_cluster_clusterpb_cluster_proto_rawDescGZIP() []byte {
 	return file_fsm_cluster_clusterpb_cluster_proto_rawDescData
 }
 
-var file_fsm_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 33)
+var file_fsm_cluster_clusterpb_cluster_proto_msgTypes = make([]protoimpl.MessageInfo, 34)
 var file_fsm_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*Init)(nil),          // 0: muster.fsm.cluster.Init
 	(*Member)(nil),        // 1: muster.fsm.cluster.Member
@@ -2261,30 +2316,31 @@ var file_fsm_cluster_clusterpb_cluster_proto_goTypes = []any{
 	(*Assign)(nil),        // 15: muster.fsm.cluster.Assign
 	(*Rebalance)(nil),     // 16: muster.fsm.cluster.Rebalance
 	(*Secret)(nil),        // 17: muster.fsm.cluster.Secret
-	(*Service)(nil),       // 18: muster.fsm.cluster.Service
-	(*Override)(nil),      // 19: muster.fsm.cluster.Override
-	(*Failover)(nil),      // 20: muster.fsm.cluster.Failover
-	(*Fallback)(nil),      // 21: muster.fsm.cluster.Fallback
-	(*Balance)(nil),       // 22: muster.fsm.cluster.Balance
-	(*InfoRow)(nil),       // 23: muster.fsm.cluster.InfoRow
-	(*NodeRow)(nil),       // 24: muster.fsm.cluster.NodeRow
-	(*FailoverRow)(nil),   // 25: muster.fsm.cluster.FailoverRow
-	(*TransitionRow)(nil), // 26: muster.fsm.cluster.TransitionRow
-	(*BalanceRow)(nil),    // 27: muster.fsm.cluster.BalanceRow
-	(*TokenRow)(nil),      // 28: muster.fsm.cluster.TokenRow
-	(*GroupRow)(nil),      // 29: muster.fsm.cluster.GroupRow
-	(*AssignmentRow)(nil), // 30: muster.fsm.cluster.AssignmentRow
-	(*CountRow)(nil),      // 31: muster.fsm.cluster.CountRow
-	(*OverrideRow)(nil),   // 32: muster.fsm.cluster.OverrideRow
+	(*Variable)(nil),      // 18: muster.fsm.cluster.Variable
+	(*Service)(nil),       // 19: muster.fsm.cluster.Service
+	(*Override)(nil),      // 20: muster.fsm.cluster.Override
+	(*Failover)(nil),      // 21: muster.fsm.cluster.Failover
+	(*Fallback)(nil),      // 22: muster.fsm.cluster.Fallback
+	(*Balance)(nil),       // 23: muster.fsm.cluster.Balance
+	(*InfoRow)(nil),       // 24: muster.fsm.cluster.InfoRow
+	(*NodeRow)(nil),       // 25: muster.fsm.cluster.NodeRow
+	(*FailoverRow)(nil),   // 26: muster.fsm.cluster.FailoverRow
+	(*TransitionRow)(nil), // 27: muster.fsm.cluster.TransitionRow
+	(*BalanceRow)(nil),    // 28: muster.fsm.cluster.BalanceRow
+	(*TokenRow)(nil),      // 29: muster.fsm.cluster.TokenRow
+	(*GroupRow)(nil),      // 30: muster.fsm.cluster.GroupRow
+	(*AssignmentRow)(nil), // 31: muster.fsm.cluster.AssignmentRow
+	(*CountRow)(nil),      // 32: muster.fsm.cluster.CountRow
+	(*OverrideRow)(nil),   // 33: muster.fsm.cluster.OverrideRow
 }
 var file_fsm_cluster_clusterpb_cluster_proto_depIdxs = []int32{
 	1,  // 0: muster.fsm.cluster.Init.node:type_name -> muster.fsm.cluster.Member
 	2,  // 1: muster.fsm.cluster.Member.addrs:type_name -> muster.fsm.cluster.Addr
 	1,  // 2: muster.fsm.cluster.Join.node:type_name -> muster.fsm.cluster.Member
 	2,  // 3: muster.fsm.cluster.Update.addrs:type_name -> muster.fsm.cluster.Addr
-	27, // 4: muster.fsm.cluster.InfoRow.balance:type_name -> muster.fsm.cluster.BalanceRow
+	28, // 4: muster.fsm.cluster.InfoRow.balance:type_name -> muster.fsm.cluster.BalanceRow
 	2,  // 5: muster.fsm.cluster.NodeRow.addrs:type_name -> muster.fsm.cluster.Addr
-	25, // 6: muster.fsm.cluster.NodeRow.failover:type_name -> muster.fsm.cluster.FailoverRow
+	26, // 6: muster.fsm.cluster.NodeRow.failover:type_name -> muster.fsm.cluster.FailoverRow
 	7,  // [7:7] is the sub-list for method output_type
 	7,  // [7:7] is the sub-list for method input_type
 	7,  // [7:7] is the sub-list for extension type_name
@@ -2303,7 +2359,7 @@ func file_fsm_cluster_clusterpb_cluster_proto_init() {
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
 			RawDescriptor: unsafe.Slice(unsafe.StringData(file_fsm_cluster_clusterpb_cluster_proto_rawDesc), len(file_fsm_cluster_clusterpb_cluster_proto_rawDesc)),
 			NumEnums:      0,
-			NumMessages:   33,
+			NumMessages:   34,
 			NumExtensions: 0,
 			NumServices:   0,
 		},

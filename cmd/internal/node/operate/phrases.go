@@ -8,7 +8,6 @@ import (
 var (
 	textCertificateForce      = phrase.New("certificate.force", "%s (to install it regardless, use --anyway or confirm in the console)")
 	textUserDetach            = phrase.New("user.detach", "the account %s authenticates against LDAP, so reset its password there; help desk can set a local password only if the LDAP search account can see that the entry is enabled")
-	textTokensRemain          = phrase.New("sessions.tokens-remain", "login tokens remain valid below cluster version 10; for a lost device, change the password")
 	textUserSuspendedOverride = phrase.New("user.suspended-override", "the account %s is suspended by LDAP; only an administrator may override that with a local password")
 	textTablesDiffer          = phrase.New("replication.tables-differ", "its replicated database tables differ from those of the other nodes")
 	textNoLeader              = phrase.New("replication.no-leader", "no contact with a leader")

@@ -15,9 +15,8 @@ import (
 // RollbackPeriod is how long a cluster keeps its version after its last node was upgraded.
 const RollbackPeriod = 7 * 24 * time.Hour
 
-// raiseTimeSecret stores the earliest time of the automatic raise. It is no secret, but it must be written while the
-// previous release still applies the log, and that accepts new names only in the table of secrets.
-const raiseTimeSecret = "upgrade.raise-time"
+// RaiseTimeVariable stores the earliest time of the automatic raise.
+const RaiseTimeVariable = "upgrade.raise-time"
 
 var (
 	textNoRaisePending = phrase.New("upgrade.no-raise", "the cluster already has version %d, so there is no raise to postpone")
@@ -26,7 +25,7 @@ var (
 
 // RaiseTime returns the earliest time of the automatic raise of the cluster version; zero if none is stored.
 func (o *Operator) RaiseTime() time.Time {
-	stored, _ := o.p.Open(raiseTimeSecret) // an unreadable time is replaced by a new rollback period
+	stored, _ := cluster.Variable(o.p.State, RaiseTimeVariable, o.p.Open) // an unreadable time is replaced by a new rollback period
 	due, _ := time.Parse(time.RFC3339, stored)
 	return due
 }
@@ -38,11 +37,11 @@ func (o *Operator) DelayRaise(ctx context.Context, period time.Duration) error {
 		return nil
 	}
 
-	sealed, err := o.p.Seal(raiseTimeSecret, due.Format(time.RFC3339))
+	entry, err := cluster.VariableEntry(o.p.State, RaiseTimeVariable, due.Format(time.RFC3339), o.p.Seal)
 	if err != nil {
 		return err
 	}
-	_, err = o.change(ctx, cluster.SecretEntry(raiseTimeSecret, sealed))
+	_, err = o.change(ctx, entry)
 	return err
 }
 

@@ -6,9 +6,7 @@ import (
 	"slices"
 
 	"muster/edges/http/adminapi"
-	"muster/fsm/cluster"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/presencestore"
 	"muster/router/stanza"
 )
@@ -100,10 +98,5 @@ func (o *Operator) endSessions(ctx context.Context, in *adminapi.EndSessions) (a
 	if _, err := o.find(ctx, j.Bare().String()); err != nil {
 		return adminapi.Done{}, err
 	}
-
-	var done adminapi.Done
-	if !cluster.AtLeast(o.p.State, log.RevokeTokens) {
-		done.Warning = textTokensRemain.Text()
-	}
-	return done, o.p.EndSessions(ctx, j)
+	return adminapi.Done{}, o.p.EndSessions(ctx, j)
 }

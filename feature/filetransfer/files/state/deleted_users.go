@@ -11,7 +11,7 @@ import (
 // keepForRecipients leaves an erased user's files under the account's alias, because the messages with their links stay.
 // The next holder of the JID does not own them.
 func keepForRecipients(tx *fsm.Tx, name string) error {
-	if tx.Version() < log.LastingFiles {
+	if tx.Version() < log.LastingFiles || hasEnded(tx, name) {
 		return forget(tx, name)
 	}
 
@@ -38,5 +38,6 @@ func forget(tx *fsm.Tx, name string) error {
 	for _, id := range ids {
 		remove(tx, id)
 	}
+	tx.Delete(ended, []byte(name))
 	return nil
 }

@@ -5,10 +5,8 @@ import (
 	"time"
 
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/log"
 )
 
 // quotaPeriod is how long an upload counts toward Quota. Files may stay forever, and users cannot delete them.
@@ -19,7 +17,7 @@ var errQuota = fault.Declare("file.over-quota", fault.Overloaded,
 
 // Room says why a user cannot upload so many more bytes at a time; nil if there is room.
 func Room(r fsm.Reader, owner jid.JID, size int64, now time.Time) error {
-	return room(r, owner.Bare().String(), size, now, cluster.AtLeast(r, log.LastingFiles))
+	return room(r, owner.Bare().String(), size, now, true)
 }
 
 func room(r fsm.Reader, owner string, size int64, now time.Time, yearly bool) error {

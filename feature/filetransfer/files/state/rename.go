@@ -14,5 +14,6 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 			tx.Save(files, []byte(id), &row)
 		}
 	}
+	moveEnded(tx, from, to)
 	return fsm.MoveRows(owned, usages)(tx, from, to)
 }

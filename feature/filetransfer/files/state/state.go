@@ -52,9 +52,10 @@ var Files = files
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/filetransfer/files/state",
-		Tables: []*fsm.Table{files, owned, usages, trail},
+		Tables: []*fsm.Table{files, owned, usages, trail, ended},
 		Handlers: map[log.Kind]fsm.Handler{log.FilePut: fsm.Handle(put), log.FileRemove: fsm.Handle(remove), log.FileHold: fsm.Handle(hold),
 			log.FileTrail: fsm.Handle(note), log.FileTrailTrim: fsm.Handle(forgetTrail), log.FileVerdict: fsm.Handle(judge), log.FileCopied: fsm.Handle(copied)},
+		Upgraded:       keepDownloadsEnded,
 		UserPurging:    purgeUser,
 		UserDeleted:    keepForRecipients,
 		UserRenamed:    renameUser,
