@@ -11,6 +11,9 @@ import (
 
 const actionRequired = "Action required"
 
+// maxSteps bounds "Action required" from release 2.1 on, so that administrators read it.
+const maxSteps = 10
+
 // changelogHeadings returns the headings that a release may have, in their order.
 func changelogHeadings(version string) []string {
 	if strings.HasPrefix(version, "1.") {
@@ -24,6 +27,7 @@ var unsortedReleases = []string{"1.1.0", "1.2.0", "1.3.0", "1.4.0", "1.5.0"}
 
 var (
 	releaseTitle = regexp.MustCompile(`^(\d+\.\d+\.\d+)( \(unreleased\))?$`)
+	listItem     = regexp.MustCompile(`(?m)^ *(-|\d+\.) `)
 	releaseRow   = regexp.MustCompile(`(?m)^\| \d+ \| [0-9a-f]{7,40} \| (\d+\.\d+\.\d+) \|`)
 )
 
@@ -60,6 +64,8 @@ func TestChangelogProblems(t *testing.T) {
 		{"wrong order", released + added + actions, `"Action required" is repeated or out of order`},
 		{"repeated heading", released + actions + actions, `"Action required" is repeated or out of order`},
 		{"empty heading", released + actions + "### Added\n", `"Added" has no bullet`},
+		{"numbered steps", "## 2.1.0\n### Action required\n1. Act.\n" + released + actions, ""},
+		{"too many steps", "## 2.1.0\n" + actions + strings.Repeat("- Act.\n", maxSteps) + released + actions, "has 11 steps"},
 		{"release without actions", released + added, `lacks "Action required"`},
 		{"malformed title", "## 1.9\n" + released + actions, `"1.9" must be`},
 		{"release still called unreleased", "## 1.8.0 (unreleased)\n" + actions, `"1.8.0" is missing`},
@@ -97,6 +103,11 @@ func changelogProblems(changelog, releases string) []string {
 		for _, problem := range headingProblems(strings.TrimPrefix(section, title), changelogHeadings(version), released) {
 			problems = append(problems, version+": "+problem)
 		}
+
+		limited := !strings.HasPrefix(version, "1.") && version != "2.0.0"
+		if steps := countSteps(section); limited && steps > maxSteps {
+			problems = append(problems, fmt.Sprintf("%s: %q has %d steps, but may have %d", version, actionRequired, steps, maxSteps))
+		}
 	}
 
 	rows := releaseRow.FindAllStringSubmatch(releases, -1)
@@ -109,6 +120,12 @@ func changelogProblems(changelog, releases string) []string {
 		}
 	}
 	return problems
+}
+
+func countSteps(section string) int {
+	_, actions, _ := strings.Cut(section, "\n### "+actionRequired+"\n")
+	actions, _, _ = strings.Cut(actions, "\n### ")
+	return len(listItem.FindAllString(actions, -1))
 }
 
 // headingProblems checks the text that follows the title of one release.
@@ -128,7 +145,7 @@ func headingProblems(text string, headings []string, released bool) []string {
 			problems = append(problems, fmt.Sprintf("unknown heading %q: use one of %q", heading, headings))
 		case position <= previous:
 			problems = append(problems, fmt.Sprintf("%q is repeated or out of order: follow %q", heading, headings))
-		case !strings.Contains(part, "\n- "):
+		case !listItem.MatchString(part):
 			problems = append(problems, fmt.Sprintf("%q has no bullet", heading))
 		}
 
