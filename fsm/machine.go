@@ -16,6 +16,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"slices"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -147,6 +148,9 @@ type Machine struct {
 	watchers []func(index uint64, changes []Change)
 	reloads  []func()
 
+	revisions map[*Table]*atomic.Uint64 // like writes, for each table
+	memos     sync.Map                  // *Memo → its latest result
+
 	jumps        atomic.Pointer[[]Jump] // nil until the first probe
 	jumpsChanged bool                   // since the last commit
 }
@@ -162,15 +166,15 @@ var (
 const IdempotencyWindow = 1 << 16
 
 var (
-	idempotencyKeys  = NewTable("idempotency")       // idempotency key → result of the entry
-	idempotencyOrder = NewTable("idempotency-order") // (log index, position in the batch) → idempotency key; used to prune the oldest
+	idempotencyKeys  = NewTable("idempotency").Unwatched()       // idempotency key → result of the entry
+	idempotencyOrder = NewTable("idempotency-order").Unwatched() // (log index, position in the batch) → idempotency key; used to prune the oldest
 )
 
 // New opens the state machine of one log on a store, which may hold earlier state. It panics if two modules register
 // the same entry kind or table, or if a module handles a kind that log.Kinds assigns to another package.
 func New(store Store, name log.Name, modules ...Module) (*Machine, error) {
 	m := &Machine{modules: modules, store: store, log: name, handlers: map[log.Kind]Handler{}, keyless: map[log.Kind]bool{}, digests: map[*Table]uint64{},
-		since: map[*Table]log.ClusterVersion{}, newest: log.NewestVersion}
+		since: map[*Table]log.ClusterVersion{}, revisions: map[*Table]*atomic.Uint64{}, newest: log.NewestVersion}
 	for _, mod := range modules {
 		m.register(mod)
 	}
@@ -209,12 +213,17 @@ func (m *Machine) addTables(tables ...*Table) {
 			}
 		}
 		m.tables = append(m.tables, t)
+		m.revisions[t] = new(atomic.Uint64)
 	}
 }
 
 // Reload rereads the applied index, the time, the cluster version and the table checksums from the store. Call it after
 // a snapshot has replaced the store's contents.
 func (m *Machine) Reload() error {
+	for _, t := range m.tables {
+		m.revisions[t].Add(2) // any row may have changed
+	}
+
 	head, err := headOf(m.store)
 	if err != nil {
 		return err
@@ -479,9 +488,9 @@ func (m *Machine) commit(index uint64, batch *overlay) {
 	head := binary.BigEndian.AppendUint64(make([]byte, 0, 24), index)
 	head = binary.BigEndian.AppendUint64(head, uint64(m.now.Load()))
 	ops = append(ops, Op{Key: metaHead, Value: binary.BigEndian.AppendUint64(head, uint64(m.version.Load()))})
-	m.writes.Add(1)
+	m.countWrite(touched)
 	err := m.store.Apply(ops)
-	m.writes.Add(1)
+	m.countWrite(touched)
 	if err != nil {
 		must(err, "fsm.commit", fmt.Sprint(index))
 	}

@@ -19,6 +19,7 @@ package cluster
 import (
 	"bytes"
 	"encoding/binary"
+	"maps"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -161,20 +162,36 @@ type Home struct {
 	Epoch  uint64 // number that increases whenever a different node takes over the user or service; the higher value is the more recent
 }
 
+// The decoded tables that are read at every heartbeat or health poll.
+var (
+	keptInfo    = fsm.NewMemo(readInfo)
+	keptNodes   = fsm.NewMemo(readNodes)
+	keptGroups  = fsm.NewMemo(readGroups)
+	keptCounts  = fsm.NewMemo(readCounts)
+	keptHistory = fsm.NewMemo(readHistory)
+)
+
 // Get returns the cluster's identity, or false if the cluster has not been initialized yet.
 func Get(r fsm.Reader) (Info, bool) {
+	if info := keptInfo.Get(r); info != nil {
+		return *info, true
+	}
+	return Info{}, false
+}
+
+func readInfo(r fsm.Reader) *Info {
 	var row clusterpb.InfoRow
 	if !fsm.Load(r, InfoTable, nil, &row) {
-		return Info{}, false
+		return nil
 	}
-	info := Info{
+	info := &Info{
 		ID: row.Id, Name: row.Name, Publisher: row.Publisher, Version: log.ClusterVersion(row.Version),
 		CACert: row.CaCert, Created: time.Unix(0, row.Created).UTC(),
 	}
 	if row.Upgraded != 0 {
 		info.Upgraded = time.Unix(0, row.Upgraded).UTC()
 	}
-	return info, true
+	return info
 }
 
 // AtLeast reports whether the cluster version is v or later. It is false before the cluster is created.
@@ -211,8 +228,10 @@ func Mode(r fsm.Reader) string {
 	return Balanced
 }
 
-// Nodes returns all cluster members, sorted by ID.
-func Nodes(r fsm.Reader) []Node {
+// Nodes returns all cluster members, sorted by ID. The caller must not modify their Addrs or Failover.
+func Nodes(r fsm.Reader) []Node { return slices.Clone(keptNodes.Get(r)) }
+
+func readNodes(r fsm.Reader) []Node {
 	var out []Node
 	r.Scan(NodeTable, nil, nil, func(k, v []byte) bool {
 		out = append(out, decodeNode(k, v))
@@ -223,6 +242,15 @@ func Nodes(r fsm.Reader) []Node {
 
 // NodeByID returns the cluster member with the given ID.
 func NodeByID(r fsm.Reader, id uint32) (Node, bool) {
+	if _, kept := r.(*fsm.Machine); kept {
+		for _, n := range keptNodes.Get(r) {
+			if n.ID == id {
+				return n, true
+			}
+		}
+		return Node{}, false
+	}
+
 	b, ok := r.Get(NodeTable, nodeKey(id))
 	if !ok {
 		return Node{}, false
@@ -242,6 +270,14 @@ func NodeByName(r fsm.Reader, name string) (Node, bool) {
 
 // Groups returns all redundancy groups, sorted by name.
 func Groups(r fsm.Reader) []Group {
+	groups := slices.Clone(keptGroups.Get(r))
+	for i := range groups {
+		groups[i].Nodes = slices.Clone(groups[i].Nodes)
+	}
+	return groups
+}
+
+func readGroups(r fsm.Reader) []Group {
 	var out []Group
 	r.Scan(GroupTable, nil, nil, func(k, v []byte) bool {
 		out = append(out, decodeGroup(k, v))
@@ -310,7 +346,9 @@ func Resolve(a Assignment, nodes func(uint32) (Node, bool)) (Home, bool) {
 }
 
 // Counts returns the number of users per home node, including nodes without users. Key 0 counts the unassigned users.
-func Counts(r fsm.Reader) map[uint32]int {
+func Counts(r fsm.Reader) map[uint32]int { return maps.Clone(keptCounts.Get(r)) }
+
+func readCounts(r fsm.Reader) map[uint32]int {
 	out := map[uint32]int{}
 	for _, n := range Nodes(r) {
 		out[n.ID] = 0

@@ -117,7 +117,9 @@ type Transition struct {
 }
 
 // History returns the latest failover and fallback events, oldest first. At most MaxHistory events are kept.
-func History(r fsm.Reader) []Transition {
+func History(r fsm.Reader) []Transition { return slices.Clone(keptHistory.Get(r)) }
+
+func readHistory(r fsm.Reader) []Transition {
 	var out []Transition
 	r.Scan(historyTable, nil, nil, func(_, v []byte) bool {
 		out = append(out, decodeTransition(v))

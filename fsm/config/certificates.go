@@ -65,7 +65,11 @@ type CertificateFault struct {
 }
 
 // CertificateFaults returns the certificate settings whose stored value is malformed or contains a private key.
-func CertificateFaults(r fsm.Reader) (all []CertificateFault) {
+func CertificateFaults(r fsm.Reader) []CertificateFault { return slices.Clone(keptFaults.Get(r)) }
+
+var keptFaults = fsm.NewMemo(readCertificateFaults)
+
+func readCertificateFaults(r fsm.Reader) (all []CertificateFault) {
 	r.Scan(SettingTable, nil, nil, func(k, v []byte) bool {
 		if name := CurrentName(fsm.SplitKey(k)[0]); IsCertificates(name) {
 			if _, err := plainCertificates(name, string(v)); err != nil {

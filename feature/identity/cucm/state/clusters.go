@@ -2,6 +2,7 @@ package state
 
 import (
 	"regexp"
+	"slices"
 
 	"muster/feature/identity/cucm/state/syncpb"
 	"muster/fsm"
@@ -39,7 +40,11 @@ func ManagerEntry(m Manager) *log.Entry {
 }
 
 // Managers returns the further call managers in order of name.
-func Managers(r fsm.Reader) (all []Manager) {
+func Managers(r fsm.Reader) []Manager { return slices.Clone(keptManagers.Get(r)) }
+
+var keptManagers = fsm.NewMemo(readManagers)
+
+func readManagers(r fsm.Reader) (all []Manager) {
 	for k, row := range fsm.Rows[syncpb.Manager](r, managers, nil) {
 		all = append(all, Manager{string(k), row.Servers, row.User, row.Certificate})
 	}
