@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -8,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/cespare/xxhash/v2"
 	"github.com/hashicorp/raft"
 
 	"muster/fsm"
@@ -31,6 +33,16 @@ type digestRing struct {
 type digestSample struct {
 	Index   uint64            `json:"index"`
 	Digests []fsm.TableDigest `json:"digests"`
+
+	checksum []byte // of the index and the digests
+}
+
+func newDigestSample(index uint64, digests []fsm.TableDigest) digestSample {
+	sum := xxhash.New()
+	for _, d := range digests {
+		_, _ = sum.Write(append(be64(d.Digest), d.Table+"\x00"...)) // never fails
+	}
+	return digestSample{index, digests, sum.Sum(be64(index))}
 }
 
 // record samples the digests. The apply goroutine calls it at each empty record, so all nodes sample at the same index.
@@ -42,7 +54,7 @@ func (r *digestRing) record(m *fsm.Machine) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	r.recordedAt = time.Now()
-	if r.samples = append(r.samples, digestSample{index, digests}); len(r.samples) > digestHistory {
+	if r.samples = append(r.samples, newDigestSample(index, digests)); len(r.samples) > digestHistory {
 		r.samples = slices.Delete(r.samples, 0, 1)
 	}
 }
@@ -120,8 +132,43 @@ func (g *Group) Voters() []uint32 {
 	return voters
 }
 
+// statusReply is the reply to the status RPC. The request is empty, or the checksum of the caller's latest digest sample.
+type statusReply struct {
+	NodeHealth
+	SameDigests bool `json:"same_digests,omitempty"` // Digests is omitted, because the caller has the same ones
+}
+
 // serveStatus handles the status RPC, which Health and the leader's peer checks use.
-func (g *Group) serveStatus(context.Context, uint32, []byte) ([]byte, error) {
+func (g *Group) serveStatus(_ context.Context, _ uint32, request []byte) ([]byte, error) {
+	reply := statusReply{NodeHealth: g.ownHealth()}
+	if mark := g.digests.last(); len(request) > 0 && mark.Index == reply.Index && bytes.Equal(request, mark.checksum) {
+		reply.Digests, reply.SameDigests = nil, true
+	}
+	b, err := json.Marshal(reply)
+	return b, fault.Wrap(err, fault.Internal, "replication.status", "")
+}
+
+// healthOf returns a member's health. The caller must not modify its Digests.
+func (g *Group) healthOf(ctx context.Context, node uint32) (NodeHealth, error) {
+	if node == g.cfg.NodeID {
+		return g.ownHealth(), nil
+	}
+
+	own := g.digests.last()
+	body, err := g.rpc.call(ctx, node, "status", own.checksum)
+	if err != nil {
+		return NodeHealth{}, err
+	}
+
+	reply := statusReply{Node: node}
+	err = json.Unmarshal(body, &reply)
+	if reply.SameDigests {
+		reply.Digests = own.Digests
+	}
+	return reply.NodeHealth, err
+}
+
+func (g *Group) ownHealth() NodeHealth {
 	mark := g.digests.last()
 	h := NodeHealth{Node: g.cfg.NodeID, Reachable: true, Version: g.cfg.Version, Supports: log.NewestVersion, Status: g.Status(), Index: mark.Index, Digests: mark.Digests, Rollbacks: g.Rollbacks()}
 	h.Reason, h.Since = h.Status.Reason, h.Status.Since
@@ -131,8 +178,7 @@ func (g *Group) serveStatus(context.Context, uint32, []byte) ([]byte, error) {
 	if g.cfg.Notices != nil {
 		h.Notices = g.cfg.Notices()
 	}
-	b, err := json.Marshal(h)
-	return b, fault.Wrap(err, fault.Internal, "replication.status", "")
+	return h
 }
 
 // members returns the node table or, while that is empty, the Raft configuration's nodes.
@@ -184,11 +230,7 @@ func (g *Group) fetchHealth(ctx context.Context, m Member) NodeHealth {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	start, mark := time.Now(), g.watermarks.get(m.ID)
-	reply, err := g.Call(ctx, m.ID, "status", nil)
-	h := NodeHealth{Node: m.ID}
-	if err == nil {
-		err = json.Unmarshal(reply, &h)
-	}
+	h, err := g.healthOf(ctx, m.ID)
 	h.Name, h.Ping = m.Name, time.Since(start)
 	if err == nil {
 		g.trackUnreachable(m.ID, false)

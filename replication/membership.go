@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"sync"
@@ -325,11 +324,7 @@ func (g *Group) checkPeers() {
 		wg.Go(func() {
 			ctx, cancel := context.WithTimeout(g.ctx, peerCheckTimeout)
 			defer cancel()
-			reply, err := g.rpc.call(ctx, m.ID, "status", nil)
-			var h NodeHealth
-			if err == nil {
-				err = json.Unmarshal(reply, &h)
-			}
+			h, err := g.healthOf(ctx, m.ID)
 			if err == nil {
 				g.retention.observe(h.Status)
 			}
@@ -348,9 +343,8 @@ func (g *Group) checkPeers() {
 // its critical services are running (serves).
 func (g *Group) CheckPeer(ctx context.Context, node uint32) (upToDate, serves bool) {
 	commit := g.raft.CommitIndex()
-	reply, err := g.rpc.call(ctx, node, "status", nil)
-	var h NodeHealth
-	if err != nil || json.Unmarshal(reply, &h) != nil {
+	h, err := g.healthOf(ctx, node)
+	if err != nil {
 		return false, false
 	}
 	return h.Status.Applied+maxCaughtUpLag >= commit, h.Service == ""

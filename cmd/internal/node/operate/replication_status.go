@@ -5,6 +5,7 @@ import (
 	"encoding/binary"
 	"fmt"
 	"hash/fnv"
+	"slices"
 	"sort"
 	"sync"
 	"time"
@@ -45,6 +46,11 @@ func Compare(nodes []replication.NodeHealth) (differ []string, tables int) {
 	seen, bad := map[mark]uint64{}, map[string]bool{}
 	for _, n := range nodes {
 		tables = max(tables, len(n.Digests))
+		disagrees := func(o replication.NodeHealth) bool { return o.Index == n.Index && !slices.Equal(o.Digests, n.Digests) }
+		if !slices.ContainsFunc(nodes, disagrees) {
+			continue
+		}
+
 		for _, d := range n.Digests {
 			m := mark{n.Index, d.Table}
 			if have, ok := seen[m]; ok && have != d.Digest {
