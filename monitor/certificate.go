@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync"
 	"time"
 
 	"muster/fsm/config"
@@ -61,6 +62,27 @@ type CertificateFacts struct {
 	Revoked error               // the result of checking the chain against the CRLs
 
 	Client bool // the node presents it only as a TLS client
+
+	Signatures *Signatures // of Chain, for a caller that inspects it repeatedly; may be nil
+}
+
+// Signatures remembers the results of one chain's signature checks. It is safe for concurrent use.
+type Signatures struct {
+	checked sync.Map // [2]*x509.Certificate{parent, child} → bool
+}
+
+func (s *Signatures) signed(parent, child *x509.Certificate) bool {
+	if s == nil {
+		return signed(parent, child)
+	}
+
+	pair := [2]*x509.Certificate{parent, child}
+	valid, known := s.checked.Load(pair)
+	if !known {
+		valid = signed(parent, child)
+		s.checked.Store(pair, valid)
+	}
+	return valid.(bool)
 }
 
 // InspectKeyPair runs InspectCertificate on a certificate that is not installed yet. The days argument lists the expiry
@@ -209,7 +231,7 @@ func (j *certInspector) key(leaf *x509.Certificate) {
 	for _, c := range j.f.Chain {
 		switch c.SignatureAlgorithm {
 		case x509.SHA1WithRSA, x509.ECDSAWithSHA1, x509.DSAWithSHA1, x509.MD5WithRSA, x509.MD2WithRSA:
-			if !selfSigned(c) { // a weak signature is harmless on a self-signed (root) certificate, because clients do not verify it
+			if !j.f.Signatures.signed(c, c) { // a weak signature is harmless on a self-signed (root) certificate, because clients do not verify it
 				j.refuse(textCertificateWeakSignature, c.SignatureAlgorithm)
 				return
 			}
@@ -226,7 +248,7 @@ var publicPolicies = asn1.ObjectIdentifier{2, 23, 140, 1, 2}
 func (j *certInspector) chain() {
 	chain := j.f.Chain
 	for i, c := range chain[1:] {
-		if !slices.ContainsFunc(chain[:i+1], func(below *x509.Certificate) bool { return signed(c, below) }) {
+		if !slices.ContainsFunc(chain[:i+1], func(below *x509.Certificate) bool { return j.f.Signatures.signed(c, below) }) {
 			j.refuse(textCertificateBrokenChain, nameOf(c), chain[i].Issuer)
 			return
 		}
@@ -234,7 +256,7 @@ func (j *certInspector) chain() {
 			j.report(s, textCertificateIssuerExpires, nameOf(c), text)
 		}
 	}
-	if len(chain) > 1 || selfSigned(chain[0]) || j.f.Trusted {
+	if len(chain) > 1 || j.f.Trusted || j.f.Signatures.signed(chain[0], chain[0]) {
 		return
 	}
 	issuer := chain[0].Issuer.String()
@@ -246,8 +268,6 @@ func (j *certInspector) chain() {
 	}
 	j.report(Warning, textCertificateNoChain, issuer)
 }
-
-func selfSigned(c *x509.Certificate) bool { return signed(c, c) }
 
 func signed(parent, child *x509.Certificate) (ok bool) {
 	fips.ChainAnalysis.Do(func() {

@@ -74,7 +74,8 @@ func nameOfFile(file string) string {
 
 func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificate {
 	s := source.Status(now)
-	chain, trusted := n.chain.of(source)
+	served := n.chain.of(source)
+	chain := served.chain
 	c := certificate{alarm: alarmCertificate, For: "clients", File: s.File, Names: s.Names, NotAfter: s.NotAfter, Notes: s.Notes}
 	domains := slices.DeleteFunc(config.Domains(n.machine), func(domain string) bool { return !n.certs.Serves(source, domain) })
 	operate.Identify(&c.Certificate, chain[0])
@@ -83,7 +84,7 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 	if client {
 		c.For = "mutual TLS"
 	}
-	v := monitor.InspectCertificate(monitor.CertificateFacts{Now: now, File: orFile(s.File), Chain: chain, Trusted: trusted,
+	v := monitor.InspectCertificate(monitor.CertificateFacts{Now: now, File: orFile(s.File), Chain: chain, Trusted: served.trusted, Signatures: served.signatures,
 		Domains: domains, Days: n.expiryDays(chain[0]), Revoked: n.live.TLS().Revoked(chain), Client: client})
 	c.Problem, c.severity, c.stage, c.refused = v.Text, v.Severity, v.Stage, v.Refused
 	if s.Error != "" { // the files of now are not those in use
@@ -229,26 +230,28 @@ type parsedChain struct {
 type parsed struct {
 	leaf    *x509.Certificate
 	chain   []*x509.Certificate
-	trusted bool
+	trusted bool // by this machine's own roots
+
+	signatures *monitor.Signatures
 }
 
 // maxChains bounds them: those of files that are gone stay until then.
 const maxChains = 2000
 
-// of returns the chain that s serves, and whether this machine's own roots signed its first certificate.
-func (p *parsedChain) of(s *certs.Source) ([]*x509.Certificate, bool) {
+// of returns the chain that s serves.
+func (p *parsedChain) of(s *certs.Source) parsed {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	cert := s.Certificate()
 	if known := p.all[s]; known.leaf == cert.Leaf {
-		return known.chain, known.trusted
+		return known
 	}
 	if p.all == nil || len(p.all) > maxChains {
 		p.all = map[*certs.Source]parsed{}
 	}
 	chain, trusted := certs.Chain(cert)
-	p.all[s] = parsed{cert.Leaf, chain, trusted}
-	return chain, trusted
+	p.all[s] = parsed{cert.Leaf, chain, trusted, &monitor.Signatures{}}
+	return p.all[s]
 }
 
 // servedDomains returns the domains that remote servers expect in the server certificate.
