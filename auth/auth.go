@@ -20,6 +20,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/network/netlist"
+	"muster/internal/process/pause"
 	"muster/log"
 	"muster/monitor"
 )
@@ -113,13 +114,11 @@ func (s *Service) SASL(tokens sasl.Tokens) *sasl.Authenticator {
 
 // Run expires failures and clears lockout alarms until ctx ends.
 func (s *Service) Run(ctx context.Context) {
-	tick := time.NewTicker(sweepInterval)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-pause.Tick(sweepInterval):
 			for _, g := range s.guards {
 				g.sweep()
 			}

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -22,7 +23,8 @@ type Source interface {
 
 // Timing holds a Runner's intervals and timeouts. A zero field selects its default.
 type Timing struct {
-	Interval time.Duration // polling interval of the Source; default 250 ms
+	Interval time.Duration // polling interval of the Source while a service waits, starts or stops; default 200 ms
+	Rest     time.Duration // polling interval otherwise, in case a Poke was missed; default 50 times Interval
 	Retry    time.Duration // restart delay after a service's first failure, doubled for each further failure; default 1 s
 	RetryMax time.Duration // maximum delay before a failed service is restarted; default 30 s
 	Stop     time.Duration // how long one service may take to stop; default 10 s
@@ -34,7 +36,8 @@ func (t Timing) withDefaults() Timing {
 			*d = v
 		}
 	}
-	set(&t.Interval, 250*time.Millisecond)
+	set(&t.Interval, 200*time.Millisecond)
+	set(&t.Rest, 50*t.Interval)
 	set(&t.Retry, time.Second)
 	set(&t.RetryMax, 30*time.Second)
 	set(&t.Stop, 10*time.Second)
@@ -63,6 +66,7 @@ type ServiceStatus struct {
 type Runner struct {
 	opts   Options
 	poke   chan struct{}
+	change chan struct{}
 	cancel context.CancelFunc
 	done   chan struct{}
 
@@ -95,7 +99,7 @@ func NewRunner(o Options) *Runner {
 	if o.Alarms == nil {
 		o.Alarms = NewAlarms(o.Logger)
 	}
-	r := &Runner{opts: o, poke: make(chan struct{}, 1), done: make(chan struct{}), planned: map[string]bool{}}
+	r := &Runner{opts: o, poke: make(chan struct{}, 1), change: make(chan struct{}, 1), done: make(chan struct{}), planned: map[string]bool{}}
 	now := time.Now()
 	for _, s := range o.Services {
 		r.units = append(r.units, &unit{svc: s, state: Stopped, shown: Health{State: Stopped, Reason: ReasonNotRun, Since: now}})
@@ -121,17 +125,42 @@ func (r *Runner) Poke() {
 	}
 }
 
+// Changed makes the Runner poll its Source within Timing.Interval. Unlike Poke, it suits frequent changes.
+func (r *Runner) Changed() {
+	select {
+	case r.change <- struct{}{}:
+	default:
+	}
+}
+
 func (r *Runner) loop(ctx context.Context) {
 	defer close(r.done)
-	for {
+	for ctx.Err() == nil {
 		r.step()
-		select {
-		case <-ctx.Done():
-			return
-		case <-time.After(pause.NextTick(r.opts.Timing.Interval)):
-		case <-r.poke:
+		if r.settled() && !r.wait(ctx, r.opts.Timing.Rest, r.change) {
+			continue
 		}
+		r.wait(ctx, r.opts.Timing.Interval, nil)
 	}
+}
+
+// wait returns at the next multiple of period, on a Poke, or with true when change is signaled.
+func (r *Runner) wait(ctx context.Context, period time.Duration, change <-chan struct{}) (changed bool) {
+	select {
+	case <-change:
+		return true
+	case <-ctx.Done():
+	case <-pause.Tick(period):
+	case <-r.poke:
+	}
+	return false
+}
+
+// settled reports whether each service runs or is stopped on purpose.
+func (r *Runner) settled() bool {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return !slices.ContainsFunc(r.units, func(u *unit) bool { return u.state != Started && !u.shown.Intended() })
 }
 
 // step collects the node's current state, passes it to Plan and executes the resulting actions.
@@ -360,8 +389,10 @@ func (r *Runner) Report() []ServiceStatus {
 		running := u.state == Started
 		r.mu.Unlock()
 		if running {
-			if h := r.health(u.svc); h.Reason != "" {
-				s.Reason = h.Reason
+			h := r.health(u.svc)
+			s.Reason = cmp.Or(h.Reason, s.Reason)
+			if h.State == Stopped { // it has exited, and the loop may be at rest
+				r.Changed()
 			}
 		}
 		out = append(out, s)

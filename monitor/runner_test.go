@@ -17,13 +17,22 @@ type fakeSource struct {
 	log     LogFacts
 	sync    SyncFacts
 	cluster ClusterFacts
+	runner  *Runner
 }
 
 func newFakeSource() *fakeSource {
 	return &fakeSource{log: LogFacts{Name: "control", Applied: 1, Wanted: 1, CaughtUp: true}, cluster: ClusterFacts{Version: 1, PublisherTimeout: 5 * time.Minute}}
 }
 
-func (w *fakeSource) change(fn func(*fakeSource)) { w.mu.Lock(); defer w.mu.Unlock(); fn(w) }
+func (w *fakeSource) change(fn func(*fakeSource)) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	fn(w)
+	if w.runner != nil {
+		w.runner.Changed()
+	}
+}
+
 func (w *fakeSource) LogFacts() []LogFacts {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -91,6 +100,7 @@ func startRunner(t *testing.T, w *fakeSource, services ...Service) *Runner {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
 	r := NewRunner(Options{Source: w, Services: services, Alarms: NewAlarms(quiet), Logger: quiet, Oldest: 1, Newest: 1})
+	w.runner = r
 	r.Start()
 	t.Cleanup(func() {
 		if err := r.Stop(context.Background()); err != nil {
@@ -295,6 +305,7 @@ func TestRunnerRestartsAServiceThatEnded(t *testing.T) {
 		r := startRunner(t, newFakeSource(), p)
 		settle(time.Second)
 		p.set(func(p *fakeService) { p.health = Health{State: Stopped, Reason: "listener closed"} })
+		r.Report() // as the node does at every heartbeat
 		settle(300 * time.Millisecond)
 		if s := stateOf(r, "clients"); !strings.Contains(s.Reason, "listener closed") {
 			t.Errorf("after it ended it is %+v", s)
@@ -385,5 +396,34 @@ func TestFunc(t *testing.T) {
 	f.HealthFn = func() Health { return Health{Reason: "r"} }
 	if f.Stop(t.Context()) == nil || f.Health().Reason != "r" {
 		t.Error("the functions are not called")
+	}
+}
+
+func TestSettledRunnerWakesOnChange(t *testing.T) {
+	exit := func(p *fakeService) { p.health = Health{State: Stopped, Reason: "exited"} }
+	command := func(w *fakeSource) { w.cluster.Stopped = map[string]string{"router": "an administrator"} }
+	for name, tc := range map[string]struct {
+		change func(*Runner, *fakeSource, *fakeService)
+		within time.Duration
+	}{
+		"an announced change": {func(_ *Runner, w *fakeSource, _ *fakeService) { w.change(command) }, 200 * time.Millisecond},
+		"an exit that a report sees": {func(r *Runner, _ *fakeSource, p *fakeService) {
+			p.set(exit)
+			r.Report()
+		}, 200 * time.Millisecond},
+		"an exit that nothing announces": {func(_ *Runner, _ *fakeSource, p *fakeService) { p.set(exit) }, 9 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w, p := newFakeSource(), &fakeService{name: "router", journal: &journal{}}
+				r := startRunner(t, w, p)
+				settle(time.Second)
+				tc.change(r, w, p)
+				settle(tc.within)
+				if got := p.journal.String(); got != "start router, stop router" {
+					t.Errorf("after %v: %s", tc.within, got)
+				}
+			})
+		})
 	}
 }

@@ -15,6 +15,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 	"muster/internal/storage/smallfile"
 )
 
@@ -98,8 +99,6 @@ func (d *Directory) Announce(ctx context.Context, g *Group, data, addr string) {
 		busy  sync.Map // set of nodes with a call in flight, so that an unreachable node does not delay the others
 	)
 	defer calls.Wait()
-	tick := time.NewTicker(announceInterval)
-	defer tick.Stop()
 	for {
 		for _, node := range d.memberIDs() {
 			if _, waiting := busy.LoadOrStore(node, true); waiting || node == g.cfg.NodeID {
@@ -116,7 +115,7 @@ func (d *Directory) Announce(ctx context.Context, g *Group, data, addr string) {
 			renumbered = nil
 		}
 		select {
-		case <-tick.C:
+		case <-pause.Tick(announceInterval):
 		case <-ctx.Done():
 			return
 		}

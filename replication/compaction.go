@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/internal/process/pause"
 )
 
 // Intervals and limits for log compaction and disk usage measurement.
@@ -105,8 +107,6 @@ func (s *logSizes) newest(limit int64) int {
 
 // housekeep periodically enforces Timing's byte limits on the log and measures its disk usage.
 func (g *Group) housekeep() {
-	tick := time.NewTicker(housekeepInterval)
-	defer tick.Stop()
 	var measured, failed time.Time
 	for {
 		now := time.Now()
@@ -123,7 +123,7 @@ func (g *Group) housekeep() {
 			}
 		}
 		select {
-		case <-tick.C:
+		case <-pause.Tick(housekeepInterval):
 		case <-g.ctx.Done():
 			return
 		}

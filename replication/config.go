@@ -176,7 +176,7 @@ type Timing struct {
 	// Durations of one disk write after which the node warns (default 3 s), drops all Raft traffic (5 s) and exits (15 min).
 	StallWarn, StallSilent, StallExit time.Duration
 
-	Reconcile      time.Duration // how often the leader compares members with the Raft configuration (default 500 ms)
+	Reconcile      time.Duration // how often the leader compares members with the Raft configuration (default 400 ms)
 	DeadVoter      time.Duration // a voter unreachable for this long is replaced by a healthy non-voter (default 5 min)
 	VerifyInterval time.Duration // how often the leader verifies its leadership with a quorum (default 500 ms)
 

@@ -11,6 +11,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 	"muster/replication/pki"
 )
 
@@ -20,11 +21,9 @@ const watermarkSaveInterval = 10 * time.Second // interval for saving the highes
 // group closes. On the leader it also makes all nodes sample their table digests, so that callers of Health can detect
 // diverged tables.
 func (g *Group) saveWatermarksLoop() {
-	tick := time.NewTicker(watermarkSaveInterval)
-	defer tick.Stop()
 	for {
 		select {
-		case <-tick.C:
+		case <-pause.Tick(watermarkSaveInterval):
 		case <-g.ctx.Done():
 		}
 		if err := g.watermarks.save(g.cfg.FS, g.cfg.Dir); err != nil && g.ctx.Err() == nil {

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/internal/process/pause"
 )
 
 // defaultTiming holds the defaults documented on Timing.
@@ -13,7 +15,7 @@ var defaultTiming = Timing{
 	Commit: 250 * time.Millisecond, RPC: 5 * time.Second,
 	NoQuorum: 4500 * time.Millisecond, Propose: 15 * time.Second,
 	StallWarn: 3 * time.Second, StallSilent: 5 * time.Second, StallExit: 15 * time.Minute,
-	Reconcile: 500 * time.Millisecond, DeadVoter: 5 * time.Minute, VerifyInterval: 500 * time.Millisecond,
+	Reconcile: 2 * pause.Grid, DeadVoter: 5 * time.Minute, VerifyInterval: 500 * time.Millisecond,
 	SnapshotInterval: 2 * time.Minute, SnapshotThreshold: 8192, TrailingLogs: 10240,
 }
 

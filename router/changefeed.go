@@ -110,6 +110,9 @@ func (r *Router) dispatch() {
 				r.notifyWatchers(c)
 				r.recordRevocation(c)
 			}
+			if len(it.changes) > 0 || it.call != nil {
+				r.jobs.StateChanged()
+			}
 		}
 		r.unpark()
 	}

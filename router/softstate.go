@@ -3,6 +3,7 @@ package router
 import (
 	"time"
 
+	"muster/internal/process/pause"
 	"muster/router/frame"
 	"muster/router/presencestore"
 )
@@ -72,11 +73,9 @@ func (r *Router) inherits(row presencestore.Row) bool {
 
 // expireSoft periodically removes this node's expired entries from the temporary in-memory data (Router.Soft).
 func (r *Router) expireSoft() {
-	tick := time.NewTicker(softExpiryInterval)
-	defer tick.Stop()
 	for {
 		select {
-		case now := <-tick.C:
+		case now := <-pause.Tick(softExpiryInterval):
 			var over []presencestore.Row
 			r.soft.Each(r.node, func(row presencestore.Row) bool {
 				if row.Since.Unix() > 0 && now.After(row.Since) {

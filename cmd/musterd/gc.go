@@ -5,6 +5,8 @@ import (
 	"runtime/debug"
 	"runtime/metrics"
 	"time"
+
+	"muster/internal/process/pause"
 )
 
 // A server at rest collects garbage at Go's usual pace, which keeps it small. One
@@ -26,7 +28,8 @@ func paceGarbage() {
 	look := []metrics.Sample{{Name: "/gc/heap/allocs:bytes"}, {Name: "/gc/heap/live:bytes"}}
 	metrics.Read(look)
 	before, pace, rest := look[0].Value.Uint64(), garbagePace, 0
-	for range time.Tick(garbageLook) {
+	for {
+		<-pause.Tick(garbageLook)
 		metrics.Read(look)
 		allocated, live := look[0].Value.Uint64(), look[1].Value.Uint64()
 		next := garbagePercent(allocated-before, live)

@@ -11,6 +11,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/monitor"
 )
 
@@ -19,8 +20,6 @@ const watchPause = 15 * time.Second
 
 // Run watches the servers until ctx ends, so that administrators know before people call, and log-ins find one that answers.
 func (d *Directory) Run(ctx context.Context) {
-	tick := time.NewTicker(watchPause)
-	defer tick.Stop()
 	for first := true; ; first = false {
 		// A restored node cannot decrypt the bind password until it has applied its first log entries.
 		// That must not mark the servers as unavailable.
@@ -28,7 +27,7 @@ func (d *Directory) Run(ctx context.Context) {
 			d.watch(ctx)
 		}
 		select {
-		case <-tick.C:
+		case <-pause.Tick(watchPause):
 		case <-ctx.Done():
 			return
 		}

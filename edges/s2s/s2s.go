@@ -26,6 +26,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
+	"muster/internal/process/pause"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/stanza"
@@ -195,14 +196,12 @@ const tendPause = 10 * time.Second
 
 // tend keeps the ports open while there is somebody to talk to, and closed otherwise.
 func (s *Server) tend(ctx context.Context) {
-	tick := time.NewTicker(tendPause)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
 		case <-s.poked:
-		case <-tick.C:
+		case <-pause.Tick(tendPause):
 		}
 		unconfirmed := restore.Pending(s.n.State) // it could not answer, so remote servers keep their stanzas
 		s.mu.Lock()

@@ -16,6 +16,7 @@ import (
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // Bounds of connections.
@@ -55,11 +56,9 @@ func (s *service) Start(context.Context) error {
 	s.phone.WatchMailboxes()
 	r.wg.Go(func() { s.askGateways(r) })
 	r.wg.Go(func() {
-		tick := time.NewTicker(ageEvery)
-		defer tick.Stop()
 		for {
 			select {
-			case now := <-tick.C:
+			case now := <-pause.Tick(ageEvery):
 				s.guard(func() { s.age(now) })
 			case <-r.ctx.Done():
 				return

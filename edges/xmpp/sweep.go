@@ -4,6 +4,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/internal/process/pause"
 	"muster/router/stanza"
 )
 
@@ -102,14 +103,12 @@ func (s *streamSet) count() int {
 
 // sweep keeps the time limits until the run ends.
 func (r *run) sweep() {
-	tick := time.NewTicker(r.interval())
-	defer tick.Stop()
 	forgotten := time.Now()
 	for {
 		select {
 		case <-r.ctx.Done():
 			return
-		case now := <-tick.C:
+		case now := <-pause.Tick(r.interval()):
 			r.sweepOnce(now)
 			if now.Sub(forgotten) > forgetEvery {
 				forgotten = now
@@ -117,7 +116,6 @@ func (r *run) sweep() {
 				r.srv.admission.https.sweep(now)
 				r.srv.workers.sweep(now)
 			}
-			tick.Reset(r.interval())
 		}
 	}
 }

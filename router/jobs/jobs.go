@@ -63,6 +63,10 @@ type Job struct {
 	Tables  []*fsm.Table  // a change to any of these tables wakes the job
 	Wake    Signal        // wakes the job; may be nil
 
+	// Enabled, if set, reports whether the job has anything to do with the present settings and tables of the control
+	// log. While it has not, Step is called only after one of them has changed, on Wake, and once a minute.
+	Enabled func() bool
+
 	// Pause, if set, returns how long to wait after a successful or skipped Step, given how long that Step took. It overrides the
 	// Every field.
 	Pause func(took time.Duration) time.Duration

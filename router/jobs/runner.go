@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/fsm"
@@ -20,7 +21,8 @@ import (
 const (
 	firstRetry = 5 * time.Second
 	maxRetry   = time.Minute
-	leaderPoll = 500 * time.Millisecond // interval between checks of which Raft logs this node leads
+	leaderPoll = 2 * pause.Grid // interval between checks of which Raft logs this node leads
+	safetyPoll = time.Minute    // interval between steps of a job that is not Enabled, in case it has missed a change
 
 	// These constants set how long a throttled job (Job.Paced) sleeps after each step. The step's duration is
 	// multiplied by restShare, and the result is clamped to the range from minRest to maxRest.
@@ -36,6 +38,8 @@ type Runner struct {
 	state   fsm.Reader
 	logger  *slog.Logger
 	entries []*entry
+
+	changed atomic.Pointer[chan struct{}] // closed at the next StateChanged; nil while no job has asked for it
 }
 
 // entry is a job, or one key of a job.
@@ -109,6 +113,23 @@ func (r *Runner) RunService(ctx context.Context, service string) {
 		}
 	}
 	<-ctx.Done()
+}
+
+// StateChanged wakes the jobs that are not Enabled. Call it when a change of the control log's state has taken effect.
+func (r *Runner) StateChanged() {
+	if changed := r.changed.Swap(nil); changed != nil {
+		close(*changed)
+	}
+}
+
+// nextChange returns a channel that is closed at the next StateChanged.
+func (r *Runner) nextChange() <-chan struct{} {
+	for {
+		if changed := r.changed.Load(); changed != nil {
+			return *changed
+		}
+		r.changed.CompareAndSwap(nil, new(make(chan struct{})))
+	}
 }
 
 // Statuses returns the status of each job.
@@ -185,7 +206,7 @@ func (r *Runner) repeat(ctx, stepCtx context.Context, e *entry) {
 			e.Wake.Wait(ctx, 0)
 			continue
 		}
-		began := time.Now()
+		began, changed := time.Now(), r.nextChange()
 		more, err := r.attempt(stepCtx, e)
 		if ctx.Err() != nil {
 			return
@@ -199,7 +220,7 @@ func (r *Runner) repeat(ctx, stepCtx context.Context, e *entry) {
 				continue
 			}
 		}
-		wait := e.Every
+		wait := pause.Align(e.Every)
 		if err != nil && !skipped {
 			failures++
 			wait = retries.Delay(failures, nil)
@@ -213,7 +234,26 @@ func (r *Runner) repeat(ctx, stepCtx context.Context, e *entry) {
 			}
 			wait = max(0, wait-rest)
 		}
+		if e.Enabled != nil && !e.Enabled() && e.summary().FailingSince.IsZero() {
+			e.sleep(ctx, changed, wait)
+			continue
+		}
 		e.Wake.Wait(ctx, wait)
+	}
+}
+
+// sleep is the pause of a job that is not Enabled. A change does not end it before the job's usual pause, so frequent
+// changes cost no more than polling.
+func (e *entry) sleep(ctx context.Context, changed <-chan struct{}, usual time.Duration) {
+	due := time.Now().Add(usual)
+	select {
+	case <-changed:
+		if left := time.Until(due); left > 0 {
+			e.Wake.Wait(ctx, left)
+		}
+	case <-time.After(max(usual, pause.NextTick(safetyPoll))):
+	case <-e.Wake:
+	case <-ctx.Done():
 	}
 }
 

@@ -239,3 +239,49 @@ func TestSkippedStepKeepsTheStatus(t *testing.T) {
 		}
 	})
 }
+
+func TestDisabledJobSleepsUntilAChange(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		var steps atomic.Int64
+		var enabled, failing, changing atomic.Bool
+		r := newRunner()
+		wake := r.Add(jobs.Job{Name: "j", Every: time.Second, MaxRetry: time.Second, Enabled: enabled.Load,
+			Step: func(context.Context) (bool, error) {
+				steps.Add(1)
+				if changing.Load() {
+					r.StateChanged()
+				}
+				if failing.Load() {
+					return false, io.EOF
+				}
+				return false, nil
+			}})
+		place(t, r)
+		expect := func(what string, do func(), within time.Duration, want int64) {
+			t.Helper()
+			steps.Store(0)
+			do()
+			synctest.Sleep(within)
+			if got := steps.Load(); got != want {
+				t.Errorf("%s: %d steps in %v, want %d", what, got, within, want)
+			}
+		}
+		set := func(flag *atomic.Bool, to bool) func() {
+			return func() {
+				flag.Store(to)
+				r.StateChanged()
+			}
+		}
+
+		expect("no change", func() {}, 3*time.Minute+2*time.Second, 3)
+		expect("a change", r.StateChanged, 0, 1)
+		expect("a change right after a step", r.StateChanged, time.Second-1, 0)
+		expect("the end of its usual pause", func() {}, 5*time.Second, 1)
+		expect("its signal", wake.Send, 2*time.Second, 1)
+		expect("changes during each step", set(&changing, true), 4*time.Second, 5)
+		expect("their end", func() { changing.Store(false) }, 4*time.Second, 1)
+		expect("enabled", set(&enabled, true), 4*time.Second, 5)
+		expect("disabled", set(&enabled, false), 4*time.Second, 1)
+		expect("failing", set(&failing, true), 4*time.Second, 5)
+	})
+}

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // connection is one network connection to the peer. The goroutine that calls run() reads from it, and a second
@@ -190,8 +191,7 @@ func (c *connection) write(first *hello) {
 	case <-c.closed:
 		return
 	}
-	tick := time.NewTicker(Heartbeat)
-	defer tick.Stop()
+	tick := pause.Tick(Heartbeat)
 	ping := true
 	for {
 		if c.writePending(w, ping) != nil {
@@ -200,8 +200,8 @@ func (c *connection) write(first *hello) {
 		ping = false
 		select {
 		case <-c.l.wake:
-		case <-tick.C:
-			ping = true
+		case <-tick:
+			tick, ping = pause.Tick(Heartbeat), true
 			if silent := c.l.m.now() - c.l.lastReceived.Load(); silent > int64(c.l.m.Patient(SilentAfter)) {
 				return
 			}

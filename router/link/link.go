@@ -21,14 +21,15 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 )
 
 // Timing of a link.
 const (
-	Heartbeat    = 500 * time.Millisecond // interval between pings
-	SilentAfter  = 3 * time.Second        // a connection that receives nothing for this long is closed
-	writeTimeout = 3 * time.Second        // a write that blocks this long closes the connection, because the peer has stopped reading
-	helloTimeout = 5 * time.Second        // maximum wait for the peer's handshake message
+	Heartbeat    = 3 * pause.Grid  // interval between pings
+	SilentAfter  = 3 * time.Second // a connection that receives nothing for this long is closed
+	writeTimeout = 3 * time.Second // a write that blocks this long closes the connection, because the peer has stopped reading
+	helloTimeout = 5 * time.Second // maximum wait for the peer's handshake message
 	dialTimeout  = 2 * time.Second
 	firstBackoff = 50 * time.Millisecond // delay after the first failed dial; doubles with each further failure
 	maxBackoff   = time.Second

@@ -3,6 +3,7 @@ package node
 import (
 	"cmp"
 	"context"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -143,12 +144,14 @@ func (n *Node) confirmedLeader() bool { return n.group.IsLeader() && n.group.Lea
 func (n *Node) keepAvailable() {
 	stepped := map[uint32]time.Time{}
 	var balanced time.Time
-	for pause.For(n.ctx, dutyStep) == nil { // not on ticks: a step that is due a moment after one would wait for the next
-		if !n.leads() {
+	for wait := haStep; pause.For(n.ctx, wait) == nil; {
+		if !n.leads() || !n.usersMayMove() {
 			clear(stepped)
-			balanced = time.Time{}
+			balanced, wait = time.Time{}, pause.NextTick(dutyStep)
 			continue
 		}
+
+		wait = haStep // not on ticks: a step that is due a moment after one would wait for the next
 		facts := operate.HAFacts(n.machine, n.liveness())
 		facts.LastStep = stepped
 		for _, o := range monitor.PlanHA(facts) {
@@ -160,6 +163,16 @@ func (n *Node) keepAvailable() {
 		}
 		balanced = n.rebalance(facts, balanced)
 	}
+}
+
+// usersMayMove reports whether a node is failed over or has a failed service, or a rebalancing is ordered.
+func (n *Node) usersMayMove() bool {
+	if _, ordered := cluster.BalanceRequested(n.machine); ordered {
+		return true
+	}
+	return slices.ContainsFunc(cluster.Nodes(n.machine), func(peer cluster.Node) bool {
+		return peer.Failover != nil || n.services.get(time.Now(), peer.ID).Bad != ""
+	})
 }
 
 // carryOut writes what the plan orders; it is void if the node's state has changed since.
@@ -194,7 +207,7 @@ func (n *Node) rebalance(f monitor.HAFacts, last time.Time) time.Time {
 	if last.IsZero() {
 		return f.Now // begins at the next look
 	}
-	elapsed := min(f.Now.Sub(last), 4*dutyStep)
+	elapsed := min(f.Now.Sub(last), 4*haStep)
 	most := int(float64(n.live.Int(monitor.RebalanceRate)) * elapsed.Seconds())
 	if most == 0 {
 		return last

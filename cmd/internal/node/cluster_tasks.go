@@ -215,6 +215,7 @@ func (n *Node) pollHealth() {
 		n.certificateAlarms()
 		n.caSettingAlarms()
 		n.partAlarms()
+		n.runner.Poke()
 	}
 }
 

@@ -31,7 +31,6 @@ func (n *Node) compareTables(logs [][]replication.NodeHealth) {
 	} else if n.messages.Status().Damaged {
 		why = textSnapshotDamaged.Text()
 	}
-	was := n.odd.Load() != nil
 	if why == "" {
 		n.odd.Store(nil)
 		n.alarms.Clear(alarmOdd)
@@ -39,8 +38,5 @@ func (n *Node) compareTables(logs [][]replication.NodeHealth) {
 		n.odd.Store(&why)
 		n.alarms.Raise(monitor.Alarm{Name: alarmOdd, Severity: monitor.Critical,
 			Reason: textNodeDiffers.Text(why)})
-	}
-	if was != (why != "") {
-		n.runner.Poke()
 	}
 }

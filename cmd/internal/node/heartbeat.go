@@ -90,7 +90,7 @@ func (n *Node) newDetector() *heartbeat.Detector[monitor.NodeState] {
 	return heartbeat.New(heartbeat.Config[monitor.NodeState]{
 		Self: n.identity.NodeID, State: n.nodeState, Patience: func() int { return int(n.shortage.own.Load()) },
 		Peers: func() (ids []uint32) {
-			for _, peer := range n.nodes() {
+			for _, peer := range cluster.Nodes(n.machine) {
 				ids = append(ids, peer.ID)
 			}
 			return ids
@@ -156,7 +156,7 @@ func (n *Node) slowerThanOthers(t monitor.Topology) string {
 }
 
 func (n *Node) topology() monitor.Topology {
-	nodes := n.nodes()
+	nodes := cluster.Nodes(n.machine)
 	started, rollout := n.starts.recent(nodes, n.shortage.factor())
 	return monitor.Topology{Self: n.identity.NodeID, Nodes: nodes, Started: started, Rollout: rollout, Reports: n.detector.Reports(),
 		Voters: [2][]uint32{n.group.Voters(), n.messages.Voters()}, Stranded: n.strandedCounter(nodes)}
@@ -231,7 +231,7 @@ func (n *Node) watchPeers() {
 		n.standing.ready.Store(n.readyIn(t).Ready)
 		n.standing.closed.Store(n.clientsRefused())
 
-		outdated := n.outdated(t)
+		outdated, suspended := n.outdated(t), n.standing.suspended.Load() != nil
 		n.standing.outdated.Store(&outdated)
 		switch {
 		case !n.routing.Load() || n.outageReason() == "" || !t.ReadyElsewhere() && outdated == "":
@@ -239,6 +239,9 @@ func (n *Node) watchPeers() {
 			n.standing.suspended.Store(nil)
 		case now.Sub(included) >= t.ClientGrace(), outdated != "":
 			n.standing.suspended.Store(new(included))
+		}
+		if suspended || n.standing.suspended.Load() != nil {
+			n.runner.Poke()
 		}
 	})
 }
@@ -311,7 +314,7 @@ func (n *Node) heartbeatSamples() []metric.Sample {
 		metric.Gauge("muster_clock_wrong", "1 while this node's clock does not agree with a majority of the nodes.", metric.Flag(n.clockVerdict().State != monitor.ClockAgreed)),
 	}
 	links := n.detector.Links()
-	for _, peer := range n.nodes() {
+	for _, peer := range cluster.Nodes(n.machine) {
 		if l, ok := links[peer.ID]; ok {
 			out = append(out, metric.Gauge("muster_heartbeat_age_seconds", "Time since the node answered a heartbeat of this node.",
 				l.Unanswered.Seconds(), metric.Label{Name: "peer", Value: peer.Name}))

@@ -101,7 +101,6 @@ type Node struct {
 	controlProgress, messageProgress progress
 
 	detector  *heartbeat.Detector[monitor.NodeState]
-	table     atomic.Pointer[nodeTable]
 	drain     drain
 	shortage  shortage
 	commits   commitMeter
@@ -208,7 +207,7 @@ func (n *Node) openState() (err error) {
 }
 
 // A record of the control log wakes the data monitor, within these limits. Beyond them, as with the read markers of a
-// large cluster, the monitor's own polling finds the change.
+// large cluster, the monitor looks once per polling interval.
 const (
 	pokesPerSecond = 4
 	pokeBurst      = 200
@@ -238,8 +237,22 @@ func (n *Node) applied(index uint64, changes []fsm.Change) {
 		n.tell(changes)
 		n.router.Changes(index, changes)
 	}
-	if n.runner != nil && n.pokes.Allow() {
+	if len(changes) > 0 { // a probe has none
+		n.stateChanged()
+	}
+}
+
+// stateChanged wakes the monitor and the jobs that wait for a change of the control log's state.
+func (n *Node) stateChanged() {
+	if n.runner == nil {
+		return
+	}
+
+	n.router.Jobs().StateChanged()
+	if n.pokes.Allow() {
 		n.runner.Poke()
+	} else {
+		n.runner.Changed()
 	}
 }
 
@@ -471,5 +484,6 @@ func (n *Node) onReplaced(index uint64) {
 	if n.routing.Load() {
 		n.router.Reload()
 	}
+	n.stateChanged()
 	n.logger.Info("state_replaced", "index", index)
 }

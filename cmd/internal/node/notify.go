@@ -59,9 +59,7 @@ func (t teller) Alarms(ctx context.Context) (map[string][]monitor.Alarm, []strin
 func (t teller) HAFacts() monitor.HAFacts { return operate.HAFacts(t.n.machine, t.n.liveness()) }
 
 // Quorum implements notify.Host.
-func (t teller) Quorum() (monitor.Quorum, []monitor.Alarm) {
-	if all := t.n.quorums(); len(all) > 0 {
-		return all[0], t.n.alarms.Active()
-	}
-	return monitor.Quorum{}, nil
-}
+func (t teller) Quorum() monitor.Quorum { return t.n.quorums()[monitor.ControlLog] }
+
+// OwnAlarms implements notify.Host.
+func (t teller) OwnAlarms() []monitor.Alarm { return t.n.alarms.Active() }

@@ -13,6 +13,7 @@ import (
 	"muster/edges"
 	"muster/internal/network/sockets"
 	"muster/internal/process/logging"
+	"muster/internal/process/pause"
 	"muster/internal/security/certs"
 	"muster/monitor"
 	"muster/replication"
@@ -62,7 +63,8 @@ type Options struct {
 
 // Timing of a node's own duties.
 const (
-	dutyStep   = 500 * time.Millisecond // between rounds of periodic duties such as fallback steps
+	dutyStep   = 2 * pause.Grid         // between rounds of periodic duties
+	haStep     = 500 * time.Millisecond // between steps of a fallback or a rebalancing
 	healthStep = 2 * time.Second        // between questions to the other nodes about their health
 	retryStep  = 500 * time.Millisecond // between attempts of what the cluster cannot take just now
 	killTime   = 10 * time.Second       // for the parts of a killed node to end

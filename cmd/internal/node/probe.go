@@ -20,7 +20,7 @@ func (n *Node) probe(g *replication.Group, entry *log.Entry) {
 		if g.IsLeader() {
 			idle = monitor.ProbeInterval - dutyStep
 		}
-		if g.SinceCommit() >= idle && g.Leader() != 0 {
+		if g.SinceCommit() > idle && g.Leader() != 0 {
 			_, _ = g.Propose(n.ctx, entry) // a failure shows in SinceCommit
 		}
 	}

@@ -244,6 +244,7 @@ const copyStep = time.Second // between looks at a copy of the state that is arr
 // onUnhealthy keeps what is wrong with a log on this node, and since when.
 func (n *Node) onUnhealthy(p *progress, alarm, reason string) {
 	p.unhealthy.Store(&reason)
+	n.runner.Poke()
 	if reason == "" {
 		n.alarms.Clear(alarm)
 		return

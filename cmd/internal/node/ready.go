@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/edges/xmpp"
+	"muster/fsm/cluster"
 	"muster/internal/network/heartbeat"
 	"muster/internal/process/metric"
 	"muster/monitor"
@@ -71,7 +72,7 @@ func (n *Node) quorums() []monitor.Quorum { return n.quorumsIn(n.topology()) }
 
 func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
 	names, health := map[uint32]string{}, n.health.get()
-	for _, peer := range n.nodes() {
+	for _, peer := range cluster.Nodes(n.machine) {
 		names[peer.ID] = peer.Name
 	}
 	out := make([]monitor.Quorum, 0, 2)

@@ -6,12 +6,13 @@ import (
 
 	"muster/edges/xmpp"
 	"muster/fsm/cluster"
+	"muster/internal/process/pause"
 	"muster/monitor"
 )
 
 // How long a state must last to end the start. It is counted in steps, so that a starved process waits longer.
 const (
-	startupStep = 250 * time.Millisecond
+	startupStep = pause.Grid
 
 	startupServing    = time.Second      // for heartbeats to tell the other nodes, before one of them is stopped
 	startupAlone      = 5 * time.Second  // for running nodes to answer

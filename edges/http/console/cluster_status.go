@@ -9,6 +9,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
+	"muster/internal/process/pause"
 	"muster/monitor"
 )
 
@@ -65,15 +66,13 @@ func newWatch(o Options, tasks *background) *watch { return &watch{o: o, tasks: 
 
 // run takes samples until ctx ends.
 func (w *watch) run(ctx context.Context) {
-	tick := time.NewTicker(sampleEvery)
-	defer tick.Stop()
 	for before := (*picture)(nil); ; {
 		if now := w.now(ctx, askTime); now != nil && now != before && !now.At.IsZero() {
 			w.add(before, now)
 			before = now
 		}
 		select {
-		case <-tick.C:
+		case <-pause.Tick(sampleEvery):
 		case <-ctx.Done():
 			return
 		}

@@ -51,7 +51,7 @@ const jobName = "journal"
 // sending returns the job. The outside system has the backoff, so rounds continue at their usual pace after a failure.
 func (f *Feature) sending() router.Job {
 	var s *sender
-	return router.Job{Name: jobName, Every: pollEvery, MaxRetry: pollEvery, Event: "journal_failed", OwnAlarm: true,
+	return router.Job{Name: jobName, Every: pollEvery, MaxRetry: pollEvery, Enabled: f.configured, Event: "journal_failed", OwnAlarm: true,
 		Begin: func() func() {
 			s = &sender{Feature: f}
 			return nil

@@ -57,7 +57,7 @@ const jobName = "postgresql-export"
 // exporting returns the job. After a failure it waits for the outside system's backoff.
 func (f *Feature) exporting() router.Job {
 	var e *exporter
-	return router.Job{Name: jobName, Every: exportEvery, MaxRetry: exportEvery, Event: "postgresql_export_failed", OwnAlarm: true,
+	return router.Job{Name: jobName, Every: exportEvery, MaxRetry: exportEvery, Enabled: f.configured, Event: "postgresql_export_failed", OwnAlarm: true,
 		Begin: func() func() {
 			e = f.newExporter()
 			return nil

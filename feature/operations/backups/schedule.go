@@ -46,7 +46,7 @@ func (f *Feature) declareJobs(reg *router.Registry) {
 		{Name: jobInspect, Step: f.inspectScheduled, Pause: each(time.Second), Wake: f.wakeInspect, Tables: settings, FirstRetry: time.Second},
 		{Name: jobRepository, Step: f.probeStep(), Pause: each(time.Second), MaxRetry: archiveRetry},
 	} {
-		j.Where = jobs.EveryNode
+		j.Where, j.Enabled = jobs.EveryNode, f.scheduled
 		reg.Schedule(j)
 	}
 }

@@ -40,8 +40,10 @@ type Host interface {
 	// Alarms returns the active alarms of each node by its name, and the nodes that did not answer.
 	Alarms(ctx context.Context) (all map[string][]monitor.Alarm, silent []string)
 	HAFacts() monitor.HAFacts
-	// Quorum returns which voters of the control log this node reaches, and its own active alarms.
-	Quorum() (monitor.Quorum, []monitor.Alarm)
+	// Quorum returns which voters of the control log this node reaches.
+	Quorum() monitor.Quorum
+	// OwnAlarms returns this node's active alarms.
+	OwnAlarms() []monitor.Alarm
 }
 
 // Feature tells of alarms.
@@ -125,21 +127,22 @@ func hostOf(address string) string {
 }
 
 // Tick is how often the feature looks whether there is something to do.
-const Tick = 500 * time.Millisecond
+const Tick = 2 * pause.Grid
 
 // senders returns the keys of the job notify-send: one for each channel, and one that detects the loss of quorum.
 // Each channel's outside system has the backoff, so the steps keep their pace after a failure.
 func (f *Feature) senders() map[string]router.Job {
 	keys := map[string]router.Job{}
-	add := func(name string, step func(context.Context) error) {
-		keys[name] = router.Job{Name: name, Every: Tick, MaxRetry: Tick, Delayed: true, OwnAlarm: true,
+	add := func(name string, enabled func() bool, step func(context.Context) error) {
+		keys[name] = router.Job{Name: name, Every: Tick, MaxRetry: Tick, Enabled: enabled, Delayed: true, OwnAlarm: true,
 			Pause: func(time.Duration) time.Duration { return pause.NextTick(Tick) },
 			Step:  func(ctx context.Context) (bool, error) { return false, step(ctx) }}
 	}
 	for _, l := range f.lines {
-		add(l.channel, func(ctx context.Context) error { return f.tell(ctx, l) })
+		enabled := func() bool { return addressOf(f.r.Live(), l.channel) != "" }
+		add(l.channel, enabled, func(ctx context.Context) error { return f.tell(ctx, l) })
 	}
-	add("quorum", func(ctx context.Context) error {
+	add("quorum", nil, func(ctx context.Context) error {
 		f.lookAlone(time.Now())
 		return f.recordQuorumLoss(ctx)
 	})

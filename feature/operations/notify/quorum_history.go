@@ -55,7 +55,7 @@ func (f *Feature) recordQuorumLoss(ctx context.Context) error {
 	if sent != nil && pending == nil {
 		return f.loss.set(&state.Alarm{Name: sent.Name, Severity: sent.Severity, Reason: sent.Reason, Since: sent.Since})
 	}
-	if q, _ := f.host.Quorum(); sent != nil || pending == nil || q.Lost() {
+	if sent != nil || pending == nil || f.host.Quorum().Lost() {
 		return nil
 	}
 

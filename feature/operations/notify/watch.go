@@ -84,9 +84,12 @@ func merge(byNode map[string][]monitor.Alarm) (out []state.Alarm) {
 
 // quorumLost returns the alarm that there is no quorum, if this node is the first of those that still reach each other.
 func (f *Feature) quorumLost() (monitor.Alarm, bool) {
-	q, alarms := f.host.Quorum()
+	alarms := f.host.OwnAlarms()
 	i := slices.IndexFunc(alarms, func(a monitor.Alarm) bool { return a.Name == monitor.AlarmQuorumLost })
-	if i < 0 || !q.Lost() || len(q.Reached) > 0 && slices.Min(q.Reached) != f.host.Name() {
+	if i < 0 {
+		return monitor.Alarm{}, false
+	}
+	if q := f.host.Quorum(); !q.Lost() || len(q.Reached) > 0 && slices.Min(q.Reached) != f.host.Name() {
 		return monitor.Alarm{}, false
 	}
 	return alarms[i], true
@@ -153,6 +156,8 @@ func (f *Feature) lookAlone(now time.Time) {
 
 func (f *Feature) tellAlone(m Message) {
 	for _, l := range f.lines {
-		l.add(m)
+		if addressOf(f.r.Live(), l.channel) != "" {
+			l.add(m)
+		}
 	}
 }

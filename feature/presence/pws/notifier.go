@@ -12,6 +12,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/restore"
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 	"muster/router"
 )
 
@@ -97,8 +98,7 @@ func (n *notifier) run(ctx context.Context, enabled func() bool) {
 	n.mu.Lock()
 	n.running, n.dirtyAll = true, true
 	n.mu.Unlock()
-	tick := time.NewTicker(homeInterval)
-	defer tick.Stop()
+	tick := pause.Tick(homeInterval)
 	var trial bool // an unconfirmed restore: the original cluster may still call the same endpoints
 	serves := func(u jid.JID) bool {
 		home, ok := n.f.router.HomeOf(u)
@@ -111,7 +111,8 @@ func (n *notifier) run(ctx context.Context, enabled func() bool) {
 		select {
 		case <-ctx.Done():
 		case <-n.wake:
-		case <-tick.C:
+		case <-tick:
+			tick = pause.Tick(homeInterval)
 			n.checkHomes(serves)
 		}
 	}

@@ -156,7 +156,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 }
 
 // lookStep is how often a node looks what it is to synchronise with.
-const lookStep = 500 * time.Millisecond
+const lookStep = 2 * pause.Grid
 
 // run synchronises with each call manager until ctx ends.
 func (f *Feature) run(ctx context.Context) {

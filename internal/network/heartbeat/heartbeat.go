@@ -27,7 +27,7 @@ import (
 
 // Timing of the detector.
 const (
-	Interval      = 200 * time.Millisecond  // between heartbeats to one peer
+	Interval      = pause.Grid              // between heartbeats to one peer
 	SilentAfter   = time.Second             // without any data, a peer is suspected to be down
 	BrokenAfter   = 2 * time.Second         // without any data, a link is broken
 	AnswerTimeout = 3 * time.Second         // without an answered heartbeat, a link is broken even if data arrives

@@ -14,6 +14,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 )
 
 // Set is all certificates that a node shows: one for everybody, and those of single
@@ -122,13 +123,11 @@ func (s *Set) Reload() error {
 
 // Run watches the files until ctx ends.
 func (s *Set) Run(ctx context.Context) {
-	tick := time.NewTicker(PollInterval)
-	defer tick.Stop()
 	for {
 		select {
 		case <-ctx.Done():
 			return
-		case <-tick.C:
+		case <-pause.Tick(PollInterval):
 			s.main.poll()
 			for _, one := range *s.others.Load() {
 				if !one.gone() {
