@@ -20,6 +20,7 @@ const (
 	peerCheckTimeout  = time.Second // timeout for a node's reply to the leader's status check
 	changeTimeout     = 10 * time.Second
 	peerCheckInterval = time.Second
+	idleCheckInterval = 10 * time.Second
 )
 
 // DefaultVoters is the maximum number of voters per log. Five voters keep a quorum after any two fail. More voters
@@ -204,17 +205,31 @@ func (g *Group) reconcileLoop() {
 		g.dropRemoved()
 		if !g.IsLeader() {
 			g.resetPeers()
+			lastCheck = time.Time{}
 			continue
 		}
-		if now := time.Now(); now.Sub(lastCheck) >= peerCheckInterval {
-			lastCheck = now
-			g.checkPeers()
-		}
+
 		s := g.membershipState()
-		if step := plan(s); step.do != noChange {
+		step, interval := plan(s), s.checkInterval()
+		due := !s.now.Truncate(interval).Equal(lastCheck.Truncate(interval))
+		if due || step.do == demote { // if a voter has failed since the last check, the demotion could lose the quorum
+			lastCheck = s.now
+			g.checkPeers()
+			step = plan(g.membershipState())
+		}
+		if step.do != noChange {
 			g.applyChange(step)
 		}
 	}
+}
+
+// checkInterval returns how often the leader checks its peers. While every member votes and stays, no change can
+// follow from a check; it only starts the clock of Timing.DeadVoter.
+func (s *membershipState) checkInterval() time.Duration {
+	if slices.ContainsFunc(s.members, func(m Member) bool { return s.leaving[m.ID] || !slices.Contains(s.voters, m.ID) }) {
+		return peerCheckInterval
+	}
+	return idleCheckInterval
 }
 
 func (g *Group) membershipState() membershipState {
