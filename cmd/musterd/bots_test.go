@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http"
 	botstate "muster/feature/identity/bots/state"
 	"muster/feature/messaging/bots"
@@ -20,14 +20,14 @@ import (
 	"muster/internal/model/botapi"
 )
 
-const simBot, botRoom = "ci-bot@" + simnode.Domain, "ops@conference." + simnode.Domain
+const simBot, botRoom = "ci-bot@" + nodetest.SimDomain, "ops@conference." + nodetest.SimDomain
 
 // createWebhooks returns the secrets of a webhook for alice and one for her room.
-func createWebhooks(c *simnode.Cluster) (secrets []string) {
+func createWebhooks(c *nodetest.Cluster) (secrets []string) {
 	c.CreateUsers("alice")
 	c.MustDo("bot.create", bots.NewBot{Bot: simBot}, nil)
-	c.MustDo("room.create", map[string]string{"room": botRoom, "owner": simnode.User("alice").String()}, nil)
-	for _, to := range []string{simnode.User("alice").String(), botRoom} {
+	c.MustDo("room.create", map[string]string{"room": botRoom, "owner": nodetest.User("alice").String()}, nil)
+	for _, to := range []string{nodetest.User("alice").String(), botRoom} {
 		var hook bots.Webhook
 		c.MustDo("webhook.create", bots.NewWebhook{Name: "CI", To: to, Bot: simBot}, &hook)
 		secrets = append(secrets, path.Base(hook.URL))
@@ -43,9 +43,9 @@ func postWebhook(t *testing.T, f *bots.Feature, secret, text string) error {
 
 // TestWebhookRetries sends each message through all nodes at once while one is killed, and again after all were killed.
 func TestWebhookRetries(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		c := m.Add("a", 3)
-		secrets, hosts, at := createWebhooks(c), c.Hosts(), simnode.FeatureOf[*bots.Feature]
+		secrets, hosts, at := createWebhooks(c), c.Hosts(), nodetest.FeatureOf[*bots.Feature]
 		c.SetDelay(2*time.Millisecond, time.Millisecond)
 		postAll := func(text string) {
 			for _, secret := range secrets {
@@ -94,9 +94,9 @@ func TestWebhookRetries(t *testing.T) {
 }
 
 func TestBotsAndPeers(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
-		secrets, alice := createWebhooks(a), simnode.User("alice").String()
+		secrets, alice := createWebhooks(a), nodetest.User("alice").String()
 		a.Must(botstate.GrantEntry(&botstate.Credential{Id: "own", Hash: make([]byte, 32), Name: "Own", Account: alice, Target: botRoom, ByOwner: true}))
 		b.CreateUsers("bob")
 		m.Peer(a, b)
@@ -107,23 +107,23 @@ func TestBotsAndPeers(t *testing.T) {
 		b.Must(config.SetEntry("peering.accept_moves_from", "a", 0))
 		a.MustDo("user.move", map[string]any{"users": []string{alice}, "to": "b"}, nil)
 		a.Until("the moved creator's webhook ends", 3*time.Minute, func() bool { return botstate.Get(a.AnyReady().Node().State(), "own").Ended != "" })
-		if err := postWebhook(t, simnode.FeatureOf[*bots.Feature](a.AnyReady()), secrets[0], "moved"); !fault.Is(err, fault.Unauthorized) {
+		if err := postWebhook(t, nodetest.FeatureOf[*bots.Feature](a.AnyReady()), secrets[0], "moved"); !fault.Is(err, fault.Unauthorized) {
 			t.Errorf("the webhook for a moved user: %v", err)
 		}
 	})
 }
 
 func TestBotMessageToDisabledPeerUser(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
-		bob, enabled := simnode.User("bob").String(), false
+		bob, enabled := nodetest.User("bob").String(), false
 		a.MustDo("bot.create", bots.NewBot{Bot: simBot}, nil)
 		b.CreateUsers("bob")
 		m.Peer(a, b)
 		b.Must(user.UpdateEntry(bob, user.Update{IM: &enabled}))
 		a.MustDo("message.send", bots.Send{Bot: simBot, To: bob, Text: "disk full"}, nil)
 		a.Until("the bounce raises the alarm", time.Minute, func() bool {
-			alarms := simnode.FeatureOf[*bots.Feature](a.AnyReady()).Alarms()
+			alarms := nodetest.FeatureOf[*bots.Feature](a.AnyReady()).Alarms()
 			return len(alarms) == 1 && alarms[0].Name == "bot-bounced"
 		})
 		if n := len(fsm.Keys(b.AnyReady().Node().MessageState(), message.Messages, nil)); n != 0 {

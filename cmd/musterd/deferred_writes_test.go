@@ -6,20 +6,21 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/log/deferred"
 )
 
 // office is a cluster of three nodes with one client per user.
 type office struct {
-	*simnode.Cluster
-	desks []*simnode.Client
+	*nodetest.Cluster
+	desks []*nodetest.Client
 }
 
 func inOffice(t *testing.T, users int, test func(t *testing.T, o *office)) {
 	synctest.Test(t, func(t *testing.T) {
-		o := &office{Cluster: simnode.New(t, simnode.Options{Nodes: 3, Seed: 7, Features: features, Cert: simCert(t)})}
-		defer o.Close()
+		open := nodetest.With(node.Open, func(o *node.Options) { o.Features = features() })
+		o := &office{Cluster: nodetest.StartCluster(t, 3, nodetest.ClusterOptions{Open: open, Seed: 7})}
 
 		for i := range users {
 			name := fmt.Sprint("user", i)
@@ -39,23 +40,23 @@ func (o *office) commits() int {
 	return int(n.State().Index() + n.MessageState().Index())
 }
 
-func chatLine(to *simnode.Client, id int) string {
+func chatLine(to *nodetest.Client, id int) string {
 	return fmt.Sprintf("<message type='chat' id='m%d' to='%s'><body>line %[1]d.</body></message>", id, to.User)
 }
 
-func chatReport(to *simnode.Client, element string, id int) string {
+func chatReport(to *nodetest.Client, element string, id int) string {
 	return fmt.Sprintf("<message type='chat' to='%s'><%s id='m%d'/><store xmlns='urn:xmpp:hints'/></message>", to.User, element, id)
 }
 
-func receiptFor(to *simnode.Client, id int) string {
+func receiptFor(to *nodetest.Client, id int) string {
 	return chatReport(to, "received xmlns='urn:xmpp:receipts'", id)
 }
 
-func markerFor(to *simnode.Client, id int) string {
+func markerFor(to *nodetest.Client, id int) string {
 	return chatReport(to, "displayed xmlns='urn:xmpp:chat-markers:0'", id)
 }
 
-func readPosition(of *simnode.Client, id int) string {
+func readPosition(of *nodetest.Client, id int) string {
 	return fmt.Sprintf("<iq type='set' id='p%d.'><pubsub xmlns='http://jabber.org/protocol/pubsub'><publish node='urn:xmpp:mds:displayed:0'>"+
 		"<item id='%s'><displayed xmlns='urn:xmpp:mds:displayed:0'/></item></publish></pubsub></iq>", id, of.User)
 }
@@ -73,7 +74,7 @@ func TestCommitsPerLineOfChat(t *testing.T) {
 		t.Run(fmt.Sprint(rate, " lines per second"), func(t *testing.T) {
 			inOffice(t, users, func(t *testing.T, o *office) {
 				lines, before := rate*seconds, o.commits()
-				pair := func(line int) (from, to *simnode.Client) { return o.desks[line%users], o.desks[(line+users/2)%users] }
+				pair := func(line int) (from, to *nodetest.Client) { return o.desks[line%users], o.desks[(line+users/2)%users] }
 
 				for i := range lines {
 					from, to := pair(i)

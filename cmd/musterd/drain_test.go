@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 )
 
-func (n *network) drain(at *simnode.Host, node string, on bool) error {
+func (n *network) drain(at *nodetest.Host, node string, on bool) error {
 	_, err := at.Node().Operator().Drain(n.t.Context(), node, on)
 	time.Sleep(time.Second)
 	return err
@@ -62,7 +62,7 @@ func TestDrain(t *testing.T) {
 // TestDrainEndsWithTheLastReadyNode: a drain must not turn a single failure into an outage.
 func TestDrainEndsWithTheLastReadyNode(t *testing.T) {
 	t.Parallel()
-	onNetwork(t, 3, []string{"east", "west", simnode.WitnessSite}, func(n *network) {
+	onNetwork(t, 3, []string{"east", "west", nodetest.WitnessSite}, func(n *network) {
 		n1 := n.Host("n1")
 		if err := n.drain(n1, "n3", true); !fault.Is(err, fault.NotAllowed) {
 			t.Errorf("draining a witness: %v", err)

@@ -36,6 +36,7 @@ type rig struct {
 	t     *testing.T
 	ca    *certs.CA
 	dir   string
+	hosts []*nodetest.Host
 	confs []bootstrap.Config
 	nodes []*node.Node
 
@@ -46,8 +47,12 @@ type rig struct {
 func newRig(t *testing.T, n int) *rig {
 	t.Helper()
 	r := rigOn(t, "n1", func(c bootstrap.Config) { nodetest.Init(t, c, domain) })
-	for i := 2; i <= n; i++ {
-		r.add(fmt.Sprint("n", i), r.join)
+	for i := 1; i < n; i++ {
+		if err := r.hosts[0].Admit(r.add(fmt.Sprint("n", i+1))); err != nil {
+			t.Fatal(err)
+		}
+		r.start(i)
+		r.ready(i)
 	}
 	return r
 }
@@ -56,34 +61,24 @@ func newRig(t *testing.T, n int) *rig {
 func rigOn(t *testing.T, name string, fill func(bootstrap.Config)) *rig {
 	t.Helper()
 	r := &rig{t: t, ca: nodetest.NewCA(t), dir: t.TempDir()}
-	r.add(name, fill)
+	fill(r.add(name).Config)
+	r.start(0)
+	r.ready(0)
 	return r
 }
 
-func (r *rig) add(name string, fill func(bootstrap.Config)) {
-	r.t.Helper()
-	c, i := nodetest.Config(r.t, name, domain, r.ca), len(r.nodes)
-	fill(c)
-	r.confs, r.nodes = append(r.confs, c), append(r.nodes, nil)
-	r.start(i)
-	r.ready(i)
+func (r *rig) add(name string) *nodetest.Host {
+	open := nodetest.With(node.Open, func(o *node.Options) { o.Release, o.Features = version, features() })
+	h := nodetest.NewHost(r.t, nodetest.Config(r.t, name, domain, r.ca), open)
+	h.OnExit = func(_ int, reason string) { r.t.Errorf("%s gives up: %s", name, reason) }
+	r.hosts, r.confs, r.nodes = append(r.hosts, h), append(r.confs, h.Config), append(r.nodes, nil)
+	return h
 }
 
-func (r *rig) join(c bootstrap.Config) {
-	r.t.Helper()
-	var issued adminapi.Token
-	r.call(0, http.MethodPost, "/tokens", nil, &issued)
-	token, err := pki.ParseToken(issued.Token)
-	if err != nil {
-		r.t.Fatal(err)
-	}
-	nodetest.Join(r.t, c, r.confs[0].ClusterListen, token)
-}
-
+// start starts a node that is new, or that the test has stopped or killed.
 func (r *rig) start(i int) {
 	r.t.Helper()
-	n := nodetest.Start(r.t, node.Open, node.Options{Config: r.confs[i], Release: version, Features: features(),
-		Logger: nodetest.Logger(), Exit: func(_ int, reason string) { r.t.Errorf("node %d gives up: %s", i+1, reason) }})
+	n := r.hosts[i].Restart().(*node.Node)
 	r.t.Cleanup(func() { nodetest.Stop(r.t, n) })
 	r.nodes[i] = n
 }

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	notify "muster/feature/operations/notify/state"
 	"muster/fsm/cluster"
@@ -20,9 +20,9 @@ import (
 )
 
 // slowest logs all users in at a host, causes a fault, and returns the longest delay of the messages that they send for three seconds.
-func (n *network) slowest(at *simnode.Host, fault func()) (worst time.Duration) {
+func (n *network) slowest(at *nodetest.Host, fault func()) (worst time.Duration) {
 	n.t.Helper()
-	var clients []*simnode.Client
+	var clients []*nodetest.Client
 	for _, user := range n.users {
 		n.serial++
 		cl := n.Login(user, fmt.Sprint("d", n.serial), at)
@@ -33,7 +33,7 @@ func (n *network) slowest(at *simnode.Host, fault func()) (worst time.Duration) 
 	done := make(chan struct{})
 	go func() { fault(); close(done) }()
 	type flight struct {
-		to   *simnode.Client
+		to   *nodetest.Client
 		sent time.Time
 	}
 	flights := map[string]flight{}
@@ -58,7 +58,7 @@ func (n *network) slowest(at *simnode.Host, fault func()) (worst time.Duration) 
 	return worst
 }
 
-func (n *network) alarmsOf(h *simnode.Host) (names []string) {
+func (n *network) alarmsOf(h *nodetest.Host) (names []string) {
 	for _, a := range h.Node().Alarms().Active() {
 		if monitor.AlarmKind(a.Name) != "certificate" { // the simulation's certificate covers no service domain
 			names = append(names, a.Name)
@@ -68,13 +68,13 @@ func (n *network) alarmsOf(h *simnode.Host) (names []string) {
 }
 
 // awaitAlarm waits until an alarm is active on a host, or is not.
-func (n *network) awaitAlarm(h *simnode.Host, name string, active bool, most time.Duration) {
+func (n *network) awaitAlarm(h *nodetest.Host, name string, active bool, most time.Duration) {
 	n.t.Helper()
 	n.Until(fmt.Sprint(name, " on ", h.Name, " is active: ", active), most, func() bool { return slices.Contains(n.alarmsOf(h), name) == active })
 }
 
 // expectVerdict checks that all interfaces of a host agree on its readiness and name a fault.
-func (n *network) expectVerdict(h *simnode.Host, ready bool, fault string) {
+func (n *network) expectVerdict(h *nodetest.Host, ready bool, fault string) {
 	n.t.Helper()
 	op := h.Node().Operator()
 	status, _ := op.Status(n.t.Context())
@@ -96,11 +96,11 @@ func TestFailoverTime(t *testing.T) {
 	for _, tc := range []struct {
 		name  string
 		limit time.Duration
-		fault func(*network, *simnode.Host)
+		fault func(*network, *nodetest.Host)
 	}{
-		{"killed", 300 * time.Millisecond, func(_ *network, h *simnode.Host) { h.Kill(0) }},
-		{"silent", 2500 * time.Millisecond, func(n *network, h *simnode.Host) { n.Isolate(h) }},
-		{"stopped", 100 * time.Millisecond, func(_ *network, h *simnode.Host) { h.Stop() }},
+		{"killed", 300 * time.Millisecond, func(_ *network, h *nodetest.Host) { h.Kill(0) }},
+		{"silent", 2500 * time.Millisecond, func(n *network, h *nodetest.Host) { n.Isolate(h) }},
+		{"stopped", 100 * time.Millisecond, func(_ *network, h *nodetest.Host) { h.Stop() }},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			t.Parallel()
@@ -129,7 +129,7 @@ var stableFor = flag.Duration("stable-for", time.Minute, "virtual duration of Te
 // TestNoFalseFailover: 80 ms between sites, jitter, and short outages of each link cause no failover.
 func TestNoFalseFailover(t *testing.T) {
 	t.Parallel()
-	onNetwork(t, 3, []string{"east", "west", simnode.WitnessSite}, func(n *network) {
+	onNetwork(t, 3, []string{"east", "west", nodetest.WitnessSite}, func(n *network) {
 		hosts := n.Hosts()
 		before, term := n.incarnations(hosts[0]), hosts[0].Node().Group().Position().Term
 		n.SetDelay(0, 40*time.Millisecond)
@@ -152,7 +152,7 @@ func TestLinkBetweenFollowers(t *testing.T) {
 		n1, n2, n3 := n.Host("n1"), n.Host("n2"), n.Host("n3")
 		n.leadAt(n1)
 		n.Play([]string{"cut n2 n3", "wait 8s"})
-		for h, ready := range map[*simnode.Host]bool{n1: true, n2: true, n3: false} {
+		for h, ready := range map[*nodetest.Host]bool{n1: true, n2: true, n3: false} {
 			n.expectVerdict(h, ready, "the link between n2 and n3 is down")
 			n.awaitAlarm(h, "link-down/n2+n3", true, 10*time.Second)
 		}
@@ -244,7 +244,7 @@ func TestDrainedLeaderYields(t *testing.T) {
 	t.Parallel()
 	for _, lagging := range []bool{false, true} {
 		t.Run(fmt.Sprint("lagging=", lagging), func(t *testing.T) {
-			onNetwork(t, 3, []string{"east", "west", simnode.WitnessSite}, func(n *network) {
+			onNetwork(t, 3, []string{"east", "west", nodetest.WitnessSite}, func(n *network) {
 				n.leadAt(n.Host("n1"))
 				n.Must(cluster.ServiceEntry(1, "client-connections", true))
 				n.Play([]string{"wait 1s", "cut n1 n2"})
@@ -276,7 +276,7 @@ func TestLinkBetweenNodesWithoutBackups(t *testing.T) {
 		}
 		n.leadAt(n1)
 		n.Play([]string{"cut n2 n3", "wait 5s"})
-		if ready := n.ready(); !slices.Equal(ready, []*simnode.Host{n1}) {
+		if ready := n.ready(); !slices.Equal(ready, []*nodetest.Host{n1}) {
 			t.Fatalf("want only n1 ready\n%s", n.Describe())
 		}
 		if failed := n.chat(n.ready()); failed != nil {
@@ -288,7 +288,7 @@ func TestLinkBetweenNodesWithoutBackups(t *testing.T) {
 // TestSplitLeadersAreJoined: the link between the sites fails just when each leads one log.
 func TestSplitLeadersAreJoined(t *testing.T) {
 	t.Parallel()
-	onNetwork(t, 3, []string{"east", "west", simnode.WitnessSite}, func(n *network) {
+	onNetwork(t, 3, []string{"east", "west", nodetest.WitnessSite}, func(n *network) {
 		east, west := n.Host("n1"), n.Host("n2")
 		n.leadAt(east)
 		if err := east.Node().Messages().TransferLeadershipTo(n.t.Context(), west.ID); err != nil {
@@ -331,7 +331,7 @@ func TestSlowDisk(t *testing.T) {
 	onNetwork(t, 3, nil, func(n *network) {
 		slow, other := n.Host("n1"), n.Host("n3")
 		n.leadAt(slow)
-		n.slowest(other, func() { slow.SlowDisk(2 * time.Second) })
+		n.slowest(other, func() { slow.SetDisk(nodetest.Disk{Latency: 2 * time.Second}) })
 		n.Until("its users fail over", 30*time.Second, func() bool { return n.served("n1") == "n2" })
 		if took := n.slowest(other, func() {}); took > 100*time.Millisecond {
 			t.Errorf("the slowest message took %v", took)
@@ -340,7 +340,7 @@ func TestSlowDisk(t *testing.T) {
 		n.expectVerdict(slow, false, "the disk of n1 is slow: a log write took 2s")
 		n.expectVerdict(other, true, "the disk of n1 is slow")
 		n.awaitAlarm(other, "disk-slow/n1", true, time.Second)
-		slow.SlowDisk(0)
+		slow.SetDisk(nodetest.Disk{})
 		n.recover()
 		n.awaitAlarm(other, "disk-slow/n1", false, 5*time.Second)
 	})
@@ -356,7 +356,7 @@ func TestStoragePause(t *testing.T) {
 				first, last := n.Host("n1"), n.Host("n3")
 				n.leadAt(first)
 				for _, name := range paused {
-					n.Host(name).Stall(true)
+					n.Host(name).SetDisk(nodetest.Disk{Stalled: true})
 				}
 				time.Sleep(30 * time.Second)
 				fault := monitor.StalledText(paused[0])
@@ -377,7 +377,7 @@ func TestAllDisksSlow(t *testing.T) {
 	t.Parallel()
 	onNetwork(t, 3, nil, func(n *network) {
 		for _, h := range n.Hosts() {
-			h.SlowDisk(600 * time.Millisecond)
+			h.SetDisk(nodetest.Disk{Latency: 600 * time.Millisecond})
 		}
 		lead := n.Leader()
 		n.slowest(lead, func() {})
@@ -403,14 +403,14 @@ func TestNodeThatFallsBehind(t *testing.T) {
 				n.leadAt(n1)
 				n.CreateUsers("absent")
 				n.set("offline.max_messages", "1000")
-				n.SetBandwidth(behind, 80_000)
+				n.Net.SetRate(behind.Name, 80_000)
 				if cutOff {
 					n.Isolate(behind)
 				}
 				writer, noise := n.Login("user-n1", "writer", n1), make([]byte, 8<<10)
 				for range 180 {
 					rand.Read(noise)
-					writer.Send(fmt.Sprintf("<message type='chat' to='%s'><body>%s</body></message>", simnode.User("absent"), hex.EncodeToString(noise)))
+					writer.Send(fmt.Sprintf("<message type='chat' to='%s'><body>%s</body></message>", nodetest.User("absent"), hex.EncodeToString(noise)))
 					time.Sleep(25 * time.Millisecond)
 				}
 				n.Play([]string{"snapshot n1", "heal", "wait 15s"})

@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -16,7 +16,7 @@ import (
 
 // stage is a virtual cluster with users and clients, for scenarios of high availability.
 type stage struct {
-	*simnode.Cluster
+	*nodetest.Cluster
 	t *testing.T
 }
 
@@ -26,8 +26,7 @@ func perform(t *testing.T, nodes int, scenario func(s *stage)) { performAt(t, no
 // performAt is perform for nodes with sites.
 func performAt(t *testing.T, nodes int, sites []string, scenario func(s *stage)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := simnode.New(t, simnode.Options{Nodes: nodes, Sites: sites, Seed: 7, Features: features, Cert: simCert(t), Raft: simTiming})
-		defer c.Close()
+		c := nodetest.StartCluster(t, nodes, nodetest.ClusterOptions{Open: simNode, Sites: sites, Seed: 7})
 		c.AddUsers("alice", "bob", "carol", "dave")
 		for i, who := range []string{"alice", "bob", "carol", "dave"} {
 			c.Login(who, "phone", c.Hosts()[i%2]) // neither is a witness
@@ -35,9 +34,6 @@ func performAt(t *testing.T, nodes int, sites []string, scenario func(s *stage))
 		time.Sleep(time.Second)
 		scenario(&stage{c, t})
 		c.Verify()
-		if t.Failed() {
-			t.Log(c.Trace.Tail(80))
-		}
 	})
 }
 
@@ -128,7 +124,7 @@ func TestCrashAndFallback(t *testing.T) {
 		}
 		s.expect("down", s.served("n2"), "n1")
 		for i := range 8 { // enough for a fallback in several steps
-			name := fmt.Sprintf("new%d@%s", i, simnode.Domain)
+			name := fmt.Sprintf("new%d@%s", i, nodetest.SimDomain)
 			s.Must(user.CreateEntry(user.User{Name: name, IM: true, Presence: true}), cluster.AssignEntry([]string{name}, 2))
 		}
 		s.expect("a user is made", s.served("n2"), "n1")
@@ -216,7 +212,7 @@ func TestRebalanceInTheBackground(t *testing.T) {
 		s.set("assign.rebalance_rate", "5")
 		var names []string
 		for i := range 60 {
-			names = append(names, fmt.Sprintf("u%d@%s", i, simnode.Domain))
+			names = append(names, fmt.Sprintf("u%d@%s", i, nodetest.SimDomain))
 			s.Must(user.CreateEntry(user.User{Name: names[i], IM: true, Presence: true}))
 		}
 		s.Must(cluster.AssignEntry(names, 1))

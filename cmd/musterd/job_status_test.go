@@ -9,7 +9,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	peers "muster/feature/identity/peers/state"
 	jobstatus "muster/feature/operations/jobs"
 	"muster/feature/peering"
@@ -20,13 +20,13 @@ import (
 )
 
 // awaitJobState waits until job.list shows a host's job in a state and the health check agrees. It returns the last error.
-func awaitJobState(t *testing.T, h *simnode.Host, job, state string) string {
+func awaitJobState(t *testing.T, h *nodetest.Host, job, state string) string {
 	t.Helper()
 	var seen []any
 	for end := time.Now().Add(3 * time.Minute); time.Now().Before(end); time.Sleep(time.Second) {
 		var list jobstatus.List
 		listErr := h.Do("job.list", jobstatus.Query{Job: job}, &list)
-		results, checkErr := simnode.FeatureOf[*jobstatus.Feature](h).Checks()[0].Run(t.Context())
+		results, checkErr := nodetest.FeatureOf[*jobstatus.Feature](h).Checks()[0].Run(t.Context())
 		warns := slices.ContainsFunc(results, func(r health.Result) bool { return r.Status.Bad() && strings.Contains(r.Problem, job) })
 		for _, j := range list.Jobs {
 			if j.Node == h.Name && j.State == state && checkErr == nil && warns == (state == "failing") {
@@ -39,15 +39,15 @@ func awaitJobState(t *testing.T, h *simnode.Host, job, state string) string {
 	return ""
 }
 
-func jobAlarmsOf(h *simnode.Host) (text string) {
-	for _, a := range simnode.FeatureOf[*jobstatus.Feature](h).Alarms() {
+func jobAlarmsOf(h *nodetest.Host) (text string) {
+	for _, a := range nodetest.FeatureOf[*jobstatus.Feature](h).Alarms() {
 		text += a.Name + ": " + a.Reason + "\n"
 	}
 	return text
 }
 
 func TestPeerJobsReportAnOutage(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, _ := meshOfThree(m, 1, 1)
 		h := a.AnyReady()
 		a.Must(user.RenameEntry(mover, "alicia@sim.test"))
@@ -75,7 +75,7 @@ func TestPeerJobsReportAnOutage(t *testing.T) {
 }
 
 func TestRenamesJobReportsEachPeer(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		h := a.AnyReady()
 		answer := func(reply func(context.Context) ([]byte, error)) {
@@ -111,7 +111,7 @@ func TestRenamesJobReportsEachPeer(t *testing.T) {
 }
 
 func TestMoveJobReportsEachMove(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		a.CreateUsers("anne")
 		acceptMoves(b, "a")
@@ -133,12 +133,12 @@ func TestMoveJobReportsEachMove(t *testing.T) {
 }
 
 func TestPeerJobsLeaveAFormerLeader(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 3), m.Add("b", 1)
 		m.Peer(a, b)
 		former := a.Leader()
 		peer, _ := peeringOf(former).PeerByName("b")
-		pulls := func(h *simnode.Host) (n int) {
+		pulls := func(h *nodetest.Host) (n int) {
 			for _, job := range []string{"peer-sync", "peer-walls"} {
 				if h.Node().Router().Jobs().KeyStatus(job, peer.ID).Running {
 					n++
@@ -162,7 +162,7 @@ func TestRestorePointsJobFailsWithoutQuorum(t *testing.T) {
 	if err := os.WriteFile(folder, nil, 0o600); err != nil {
 		t.Fatal(err)
 	}
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		const job = "backups/restore-points"
 		a := m.Add("a", 3)
 		a.Must(config.SetEntry("backup.folder", folder, 0), config.SetEntry("backup.daily", "12:00", 0))

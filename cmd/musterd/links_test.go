@@ -10,7 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/cluster"
 	"muster/internal/network/heartbeat"
 )
@@ -36,31 +37,25 @@ type network struct {
 
 func onNetwork(t *testing.T, nodes int, sites []string, scenario func(*network)) {
 	synctest.Test(t, func(t *testing.T) {
-		c := simnode.New(t, simnode.Options{Nodes: nodes, Sites: sites, Seed: 11, Features: features, Cert: simCert(t), Raft: simTiming,
-			PartitionLimit: partitionLimit})
-		defer c.Close()
+		open := nodetest.With(node.Open, func(o *node.Options) { o.Features, o.Raft, o.PartitionLimit = features(), simTiming, partitionLimit })
+		c := nodetest.StartCluster(t, nodes, nodetest.ClusterOptions{Open: open, Sites: sites, Seed: 11})
 		n := &network{stage: stage{c, t}}
 		n.set("ha.fallback_delay", "0s")
 		for _, node := range cluster.Serving(cluster.Nodes(c.AnyReady().Node().State())) {
 			name := "user-" + node.Name
 			c.CreateUsers(name)
-			c.Must(cluster.AssignEntry([]string{simnode.User(name).String()}, node.ID))
+			c.Must(cluster.AssignEntry([]string{nodetest.User(name).String()}, node.ID))
 			n.users = append(n.users, name)
 		}
 		n.Until("all voters", time.Minute, func() bool { return n.tolerance().Nodes == min((nodes-1)/2, 2) })
 		n.recover()
-		defer func() {
-			if t.Failed() {
-				t.Log(c.Trace.Tail(150))
-			}
-		}()
 		scenario(n)
 	})
 }
 
 // ready returns the hosts whose /health/ready answers 200.
-func (n *network) ready() []*simnode.Host {
-	return slices.DeleteFunc(n.Running(), func(h *simnode.Host) bool { return !h.Node().Verdict().Ready })
+func (n *network) ready() []*nodetest.Host {
+	return slices.DeleteFunc(n.Running(), func(h *nodetest.Host) bool { return !h.Node().Verdict().Ready })
 }
 
 // recover heals all links and waits until one node leads both logs, all are ready and all users are at home.
@@ -75,10 +70,10 @@ func (n *network) recover() {
 }
 
 // chat logs every user in at every host. It returns what did not work if each does not then get a message from the next user at each host.
-func (n *network) chat(hosts []*simnode.Host) (failed []string) {
+func (n *network) chat(hosts []*nodetest.Host) (failed []string) {
 	type login struct {
-		*simnode.Client
-		host *simnode.Host
+		*nodetest.Client
+		host *nodetest.Host
 		user int
 	}
 	var logins []login
@@ -156,7 +151,7 @@ sets:
 }
 
 // incarnations changes whenever a node is declared down or returns to service.
-func (n *network) incarnations(h *simnode.Host) (all string) {
+func (n *network) incarnations(h *nodetest.Host) (all string) {
 	for _, node := range cluster.Nodes(h.Node().State()) {
 		all += fmt.Sprint(node.Name, ":", node.Incarnation, ":", node.Up, " ")
 	}
@@ -249,7 +244,7 @@ func TestCutLinks(t *testing.T) {
 }
 
 // leadAt moves the control log's leadership to a host, and waits for the message log's to follow.
-func (n *network) leadAt(h *simnode.Host) {
+func (n *network) leadAt(h *nodetest.Host) {
 	n.t.Helper()
 	n.Until(h.Name+" leads both logs", time.Minute, func() bool {
 		if lead := n.Leader(); lead != nil && lead != h {

@@ -8,8 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/node"
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/edges/xmpp"
 	"muster/fsm/cluster"
@@ -18,17 +17,15 @@ import (
 )
 
 // virtual runs a test on a virtual cluster of n nodes.
-func virtual(t *testing.T, n int, fn func(t *testing.T, c *simnode.Cluster)) {
+func virtual(t *testing.T, n int, fn func(t *testing.T, c *nodetest.Cluster)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		c := simnode.New(t, simnode.Options{Nodes: n, Seed: 1, Features: features, Cert: simCert(t), Raft: simTiming})
-		defer c.Close()
-		fn(t, c)
+		fn(t, nodetest.StartCluster(t, n, nodetest.ClusterOptions{Open: simNode, Seed: 1}))
 	})
 }
 
 // logsOf returns both logs of the hosts whose process runs.
-func logsOf(hosts []*simnode.Host) (control, messages []*replication.Group) {
+func logsOf(hosts []*nodetest.Host) (control, messages []*replication.Group) {
 	for _, h := range hosts {
 		if n := h.Node(); n != nil {
 			control, messages = append(control, n.Group()), append(messages, n.Messages())
@@ -38,7 +35,7 @@ func logsOf(hosts []*simnode.Host) (control, messages []*replication.Group) {
 }
 
 // agree waits until a log's nodes all know the same voters and followers, and one of them leads.
-func agree(c *simnode.Cluster, what string, groups []*replication.Group, voters, others int) {
+func agree(c *nodetest.Cluster, what string, groups []*replication.Group, voters, others int) {
 	c.Until(what, time.Minute, func() bool {
 		leads := false
 		for _, g := range groups {
@@ -53,7 +50,7 @@ func agree(c *simnode.Cluster, what string, groups []*replication.Group, voters,
 }
 
 // equalTables compares the tables of both logs at one index each, over all members.
-func equalTables(t *testing.T, n *node.Node) {
+func equalTables(t *testing.T, n nodetest.Node) {
 	t.Helper()
 	for _, g := range []*replication.Group{n.Group(), n.Messages()} {
 		r, err := g.CompareDigests(t.Context())
@@ -64,7 +61,7 @@ func equalTables(t *testing.T, n *node.Node) {
 }
 
 func TestBothLogsHaveFiveVoters(t *testing.T) {
-	virtual(t, 6, func(t *testing.T, c *simnode.Cluster) {
+	virtual(t, 6, func(t *testing.T, c *nodetest.Cluster) {
 		control, messages := logsOf(c.Hosts())
 		agree(c, "five voters of the control log", control, 5, 1)
 		agree(c, "five voters of the message log", messages, 5, 1)
@@ -75,7 +72,7 @@ func TestBothLogsHaveFiveVoters(t *testing.T) {
 		if _, err := c.Host("n1").Propose(cluster.RemoveEntry(voter.ID)); err != nil {
 			t.Fatal(err)
 		}
-		left := slices.DeleteFunc(c.Hosts(), func(h *simnode.Host) bool { return h == voter })
+		left := slices.DeleteFunc(c.Hosts(), func(h *nodetest.Host) bool { return h == voter })
 		control, messages = logsOf(left)
 		agree(c, "five voters of five", control, 5, 0)
 		agree(c, "another message voter", messages, 5, 0)
@@ -94,12 +91,12 @@ func TestBothLogsHaveFiveVoters(t *testing.T) {
 
 // TestRemovedLeaders removes the leader or the follower from a cluster of two. The other one must be able to go on alone.
 func TestRemovedLeaders(t *testing.T) {
-	for name, leads := range map[string]func(*node.Node) []*replication.Group{
-		"of both": func(n *node.Node) []*replication.Group { return []*replication.Group{n.Group(), n.Messages()} },
-		"of none": func(*node.Node) []*replication.Group { return nil },
+	for name, leads := range map[string]func(nodetest.Node) []*replication.Group{
+		"of both": func(n nodetest.Node) []*replication.Group { return []*replication.Group{n.Group(), n.Messages()} },
+		"of none": func(nodetest.Node) []*replication.Group { return nil },
 	} {
 		t.Run(name, func(t *testing.T) {
-			virtual(t, 2, func(t *testing.T, c *simnode.Cluster) {
+			virtual(t, 2, func(t *testing.T, c *nodetest.Cluster) {
 				stays, goes := c.Host("n1"), c.Host("n2")
 				control, messages := logsOf(c.Hosts())
 				agree(c, "two voters", control, 2, 0)
@@ -125,7 +122,7 @@ func TestRemovedLeaders(t *testing.T) {
 func TestRemoveNode(t *testing.T) {
 	for name, itself := range map[string]bool{"by the other one": false, "by itself": true} {
 		t.Run(name, func(t *testing.T) {
-			virtual(t, 2, func(t *testing.T, c *simnode.Cluster) {
+			virtual(t, 2, func(t *testing.T, c *nodetest.Cluster) {
 				stays, goes := c.Host("n1"), c.Host("n2")
 				control, messages := logsOf(c.Hosts())
 				agree(c, "two voters", control, 2, 0)
@@ -148,7 +145,7 @@ func TestRemoveNode(t *testing.T) {
 }
 
 // lead makes a node lead logs, by having those hand on that lead instead.
-func lead(t *testing.T, c *simnode.Cluster, n *node.Node, groups ...*replication.Group) {
+func lead(t *testing.T, c *nodetest.Cluster, n nodetest.Node, groups ...*replication.Group) {
 	t.Helper()
 	for _, want := range groups {
 		c.Until("the leadership of the "+want.Name()+" log", time.Minute, func() bool {
@@ -168,7 +165,7 @@ func lead(t *testing.T, c *simnode.Cluster, n *node.Node, groups ...*replication
 
 // TestMessageLogGate restarts a node while the message log has no majority: it waits for that log, visibly, and serves when the majority is back.
 func TestMessageLogGate(t *testing.T) {
-	virtual(t, 5, func(t *testing.T, c *simnode.Cluster) {
+	virtual(t, 5, func(t *testing.T, c *nodetest.Cluster) {
 		control, messages := logsOf(c.Hosts())
 		agree(c, "five voters of the control log", control, 5, 0)
 		agree(c, "five voters of the message log", messages, 5, 0)
@@ -199,7 +196,7 @@ func TestMessageLogGate(t *testing.T) {
 
 // TestLogsComeBack kills everything at once, keeping none of what was not synced, and rejoins a node that was removed.
 func TestLogsComeBack(t *testing.T) {
-	virtual(t, 3, func(t *testing.T, c *simnode.Cluster) {
+	virtual(t, 3, func(t *testing.T, c *nodetest.Cluster) {
 		control, messages := logsOf(c.Hosts())
 		agree(c, "three voters", control, 3, 0)
 		agree(c, "three message voters", messages, 3, 0)
@@ -215,9 +212,10 @@ func TestLogsComeBack(t *testing.T) {
 		if messages[0].Commit() < before {
 			t.Errorf("the message log is at %d, it was at %d", messages[0].Commit(), before)
 		}
-		if !c.Remove(c.Host("n2")) || !c.Join() {
+		if !c.Remove(c.Host("n2")) {
 			t.Fatal("the cluster does not change its members")
 		}
+		c.Join()
 		c.Until("the new one to serve", time.Minute, func() bool { return len(c.Ready()) == 3 })
 		control, messages = logsOf(c.Hosts())
 		agree(c, "three voters again", control, 3, 0)

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/peering"
 	"muster/fsm/user"
@@ -16,7 +16,7 @@ import (
 	"muster/internal/jid"
 )
 
-func postText(cl *simnode.Client, typ, to, id, text, inner string) {
+func postText(cl *nodetest.Client, typ, to, id, text, inner string) {
 	cl.Send(fmt.Sprintf("<message type='%s' to='%s' id='%s'><body>%s</body>%s</message>", typ, to, id, text, inner))
 }
 
@@ -24,13 +24,13 @@ func correctionOf(id string) string {
 	return "<replace xmlns='urn:xmpp:message-correct:0' id='" + id + "'/>"
 }
 
-func historyOf(cl *simnode.Client, owner string) string {
+func historyOf(cl *nodetest.Client, owner string) string {
 	cl.Forget()
 	askIQ(cl, "set", owner, "<query xmlns='urn:xmpp:mam:2'/>")
 	return strings.Join(cl.Received("<forwarded"), "")
 }
 
-func awaitPeerRenames(from *simnode.Cluster, peers ...*simnode.Cluster) {
+func awaitPeerRenames(from *nodetest.Cluster, peers ...*nodetest.Cluster) {
 	for _, c := range peers {
 		awaitJournal(from, c)
 		c.Until("the archives are renamed", trafficWait, func() bool { return len(user.PendingRenames(controlOf(c))) == 0 })
@@ -40,7 +40,7 @@ func awaitPeerRenames(from *simnode.Cluster, peers ...*simnode.Cluster) {
 func TestRenameReachesCorrespondentsOnPeers(t *testing.T) {
 	for _, cut := range []bool{false, true} {
 		t.Run(fmt.Sprint("link down ", cut), func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, _, c := meshOfThree(m, 1, 1)
 				carol := c.Login("carol", "desk", nil)
 				archivedWith := func(owner, other string) bool {
@@ -81,16 +81,16 @@ func TestRenameReachesCorrespondentsOnPeers(t *testing.T) {
 
 // The rooms are on the source of the move, its target and a third cluster.
 func TestOccupantIDFollowsTheAccount(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
-		clusters, owners := []*simnode.Cluster{a, b, c}, map[*simnode.Cluster]*simnode.Client{}
+		clusters, owners := []*nodetest.Cluster{a, b, c}, map[*nodetest.Cluster]*nodetest.Client{}
 		for _, host := range clusters {
 			host.CreateUsers("owner" + host.Name())
 			owners[host] = host.Login("owner"+host.Name(), "desk", nil)
 			createRoom(owners[host], privateRoom)
 		}
 		// speak posts a version of the message 1 in all rooms, and checks its current text.
-		speak := func(home *simnode.Cluster, name, text, want string) {
+		speak := func(home *nodetest.Cluster, name, text, want string) {
 			t.Helper()
 			time.Sleep(10 * time.Second) // the peers learn of the change
 			cl, id, inner := home.Login(name, text, nil), text, correctionOf("1")
@@ -132,7 +132,7 @@ func TestOccupantIDFollowsTheAccount(t *testing.T) {
 }
 
 func TestPeerRoomWaitsForTheRename(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		createRoom(c.Login("carol", "desk", nil), privateRoom)
 		id := attributeOf(joinRoom(a.Login("alice", "desk", nil), privateRoomOnC), "occupant-id", "id")
@@ -140,7 +140,7 @@ func TestPeerRoomWaitsForTheRename(t *testing.T) {
 			return nil, fault.New(fault.Unavailable, "test", "", "not yet")
 		})
 		renameAndSettle(a, mover, "alicia@sim.test")
-		c.Until("the directory lists the new JID", trafficWait, func() bool { return c.AnyReady().Node().Router().IsPeer(simnode.User("alicia")) })
+		c.Until("the directory lists the new JID", trafficWait, func() bool { return c.AnyReady().Node().Router().IsPeer(nodetest.User("alicia")) })
 		alicia := a.Login("alicia", "desk", nil)
 		mustContain(t, "joining early", joinRoom(alicia, privateRoomOnC), `type="wait"`)
 		c.KillAll()
@@ -150,7 +150,7 @@ func TestPeerRoomWaitsForTheRename(t *testing.T) {
 }
 
 func TestReusedJIDLeavesARoomThatFailsOver(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, c := m.Add("a", 1), m.Add("c", 3)
 		a.CreateUsers("alice", "anne")
 		c.CreateUsers("carol")
@@ -182,10 +182,10 @@ func TestReusedJIDLeavesARoomThatFailsOver(t *testing.T) {
 }
 
 func TestMutingFollowsARename(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		a.CreateUsers("anne")
-		alice, readers := a.Login("alice", "desk", nil), []*simnode.Client{a.Login("anne", "desk", nil), c.Login("carol", "desk", nil)}
+		alice, readers := a.Login("alice", "desk", nil), []*nodetest.Client{a.Login("anne", "desk", nil), c.Login("carol", "desk", nil)}
 		const request = "<pubsub xmlns='http://jabber.org/protocol/pubsub'><%s node='urn:muster:chat:conversations'>%s</%[1]s></pubsub>"
 		for _, cl := range readers {
 			chatTo(alice, cl.User.Local, "hello")
@@ -206,10 +206,10 @@ func TestMutingFollowsARename(t *testing.T) {
 }
 
 func TestReadMarkersFollowARename(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		a.CreateUsers("anne")
-		alice, readers := a.Login("alice", "desk", nil), []*simnode.Client{a.Login("anne", "desk", nil), c.Login("carol", "desk", nil)}
+		alice, readers := a.Login("alice", "desk", nil), []*nodetest.Client{a.Login("anne", "desk", nil), c.Login("carol", "desk", nil)}
 		for _, cl := range readers {
 			chatTo(alice, cl.User.Local, "hello")
 			markRead(cl, mover, attributeOf(cl.Expect("<body>hello<"), "stanza-id", "id"))

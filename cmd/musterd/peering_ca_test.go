@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/peers/state"
 	"muster/feature/peering"
 	"muster/fsm/cluster"
@@ -15,7 +15,7 @@ import (
 )
 
 func TestPeeringCARotation(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 3), m.Add("b", 1)
 		m.Peer(a, b)
 		near, far := peeringOf(a.AnyReady()), peeringOf(b.AnyReady())

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/telephony/calls"
 	"muster/fsm/config"
 )
@@ -17,7 +17,7 @@ func TestJingleCallBetweenPeers(t *testing.T) {
 }
 
 func callBetweenPeers(t *testing.T, linkFails bool) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.CreateUsers("alice")
 		b.CreateUsers("bob")

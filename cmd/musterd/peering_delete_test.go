@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	blocking "muster/feature/contacts/blocking/state"
 	groups "muster/feature/identity/groups/state"
 	moves "muster/feature/peering/move/state"
@@ -23,7 +23,7 @@ const (
 )
 
 // grantRights makes alice, of cluster a, a contact of carol on c, an administrator of her room and a reader of her PEP node.
-func grantRights(t *testing.T, a, c *simnode.Cluster) (alice, carol *simnode.Client) {
+func grantRights(t *testing.T, a, c *nodetest.Cluster) (alice, carol *nodetest.Client) {
 	alice, carol = a.Login("alice", "desk", nil), c.Login("carol", "desk", nil)
 	askIQ(carol, "get", "", "<query xmlns='jabber:iq:roster'/>")
 	subscribeBoth(alice, carol)
@@ -35,7 +35,7 @@ func grantRights(t *testing.T, a, c *simnode.Cluster) (alice, carol *simnode.Cli
 	return alice, carol
 }
 
-func expectRights(t *testing.T, alice *simnode.Client, want bool) {
+func expectRights(t *testing.T, alice *nodetest.Client, want bool) {
 	t.Helper()
 	if got := joinRoom(alice, privateRoomOnC); strings.Contains(got, `affiliation="admin"`) != want {
 		t.Errorf("joining the room: %s", got)
@@ -47,12 +47,12 @@ func expectRights(t *testing.T, alice *simnode.Client, want bool) {
 
 func TestDeletionEndsRightsOnPeers(t *testing.T) {
 	// Each case deletes alice, and returns the cluster of the next account with her JID.
-	for name, replace := range map[string]func(m *simnode.Mesh, a, b, c *simnode.Cluster, alice *simnode.Client) *simnode.Cluster{
-		"re-created at once": func(_ *simnode.Mesh, a, _, _ *simnode.Cluster, _ *simnode.Client) *simnode.Cluster {
+	for name, replace := range map[string]func(m *nodetest.Mesh, a, b, c *nodetest.Cluster, alice *nodetest.Client) *nodetest.Cluster{
+		"re-created at once": func(_ *nodetest.Mesh, a, _, _ *nodetest.Cluster, _ *nodetest.Client) *nodetest.Cluster {
 			a.Must(user.EraseEntry(mover), user.CreateEntry(user.User{Name: mover, IM: true, Presence: true}))
 			return a
 		},
-		"the link is down": func(m *simnode.Mesh, a, _, c *simnode.Cluster, alice *simnode.Client) *simnode.Cluster {
+		"the link is down": func(m *nodetest.Mesh, a, _, c *nodetest.Cluster, alice *nodetest.Client) *nodetest.Cluster {
 			m.Cut(a, c)
 			askIQ(alice, "set", "", "<query xmlns='jabber:iq:roster'><item jid='carol@sim.test' subscription='remove'/></query>")
 			a.Must(user.EraseEntry(mover))
@@ -62,7 +62,7 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 			m.Heal(a, c)
 			return a
 		},
-		"a duplicate takes over": func(m *simnode.Mesh, a, b, c *simnode.Cluster, _ *simnode.Client) *simnode.Cluster {
+		"a duplicate takes over": func(m *nodetest.Mesh, a, b, c *nodetest.Cluster, _ *nodetest.Client) *nodetest.Cluster {
 			b.CreateUsers("alice")
 			m.Settle(a, b, c)
 			m.Cut(a, c)
@@ -72,7 +72,7 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 			awaitJournal(a, c)
 			return b
 		},
-		"after a move": func(m *simnode.Mesh, a, b, c *simnode.Cluster, _ *simnode.Client) *simnode.Cluster {
+		"after a move": func(m *nodetest.Mesh, a, b, c *nodetest.Cluster, _ *nodetest.Client) *nodetest.Cluster {
 			acceptMoves(b, "a")
 			startMove(a, b, mover)
 			awaitPhase(b, "done")
@@ -82,7 +82,7 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b, c := meshOfThree(m, 1, 1)
 				alice, carol := grantRights(t, a, c)
 				home := replace(m, a, b, c, alice)
@@ -104,7 +104,7 @@ func TestDeletionEndsRightsOnPeers(t *testing.T) {
 
 // The peer has not confirmed the deletion, although the link carries stanzas.
 func TestNewAccountWaitsForThePeer(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		_, carol := grantRights(t, a, c)
 		// A rename onto a JID that c has reserved blocks the journal.
@@ -123,7 +123,7 @@ func TestNewAccountWaitsForThePeer(t *testing.T) {
 }
 
 func TestRightsOnPeersOutliveOtherEvents(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		alice, _ := grantRights(t, a, c)
 		b.CreateUsers("alice")
@@ -145,10 +145,10 @@ func TestRightsOnPeersOutliveOtherEvents(t *testing.T) {
 }
 
 func TestLocalDuplicateHasItsOwnRights(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		grantRights(t, a, c)
-		c.Must(blocking.GroupEntry("traders", []jid.JID{simnode.User("alice")}, nil))
+		c.Must(blocking.GroupEntry("traders", []jid.JID{nodetest.User("alice")}, nil))
 		duplicate := func() {
 			c.Until("the JID is free", trafficWait, func() bool { return user.MessagesSettled(controlOf(c), mover) })
 			c.CreateUsers("alice")

@@ -9,7 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/federation"
 	"muster/fsm/config"
 	"muster/fsm/user"
@@ -21,24 +22,24 @@ import (
 // outsider simulates the s2s partners and the external component of the clusters a and b. It sends to a.
 type outsider struct {
 	t         *testing.T
-	a, b      *simnode.Cluster
+	a, b      *nodetest.Cluster
 	connected atomic.Pointer[federation.Feature] // where the component is
 
 	mu  sync.Mutex
 	got []string
 }
 
-func federationAt(c *simnode.Cluster) *federation.Feature {
-	return simnode.FeatureOf[*federation.Feature](c.AnyReady())
+func federationAt(c *nodetest.Cluster) *federation.Feature {
+	return nodetest.FeatureOf[*federation.Feature](c.AnyReady())
 }
 
 // withOutsider runs a test in which b has the user alice.
-func withOutsider(t *testing.T, test func(t *testing.T, m *simnode.Mesh, o *outsider)) {
+func withOutsider(t *testing.T, test func(t *testing.T, m *nodetest.Mesh, o *outsider)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		o := &outsider{t: t}
-		m := simnode.NewMesh(t, simnode.Options{Seed: 1, Features: o.features, Cert: simCert(t), Raft: simTiming})
-		defer m.Close()
+		open := nodetest.With(node.Open, func(options *node.Options) { options.Features, options.Raft = o.features(), simTiming })
+		m := nodetest.NewMesh(t, nodetest.ClusterOptions{Open: open, Seed: 1})
 		o.a, o.b = m.Add("a", 1), m.Add("b", 1)
 		o.b.CreateUsers("alice")
 		o.a.Must(config.SetEntry("components.domains", "bot.sim.test", 0))
@@ -120,7 +121,7 @@ func (o *outsider) expect(parts ...string) {
 }
 
 func TestSharedDomainContacts(t *testing.T) {
-	withOutsider(t, func(t *testing.T, m *simnode.Mesh, o *outsider) {
+	withOutsider(t, func(t *testing.T, m *nodetest.Mesh, o *outsider) {
 		contacts := []string{"pat@partner.example", "desk@bot.sim.test"}
 		alice := o.b.Login("alice", "desk", nil)
 		converse := func(text string) {
@@ -163,7 +164,7 @@ func TestSharedDomainContacts(t *testing.T) {
 		expectOnce(t, alice, "queued", queued)
 		o.a.Until("the partner is probed", trafficWait, func() bool { return o.count(contacts[0], `type="probe"`) > probes })
 
-		for _, step := range [][2]*simnode.Cluster{{o.b, o.a}, {o.a, o.b}} {
+		for _, step := range [][2]*nodetest.Cluster{{o.b, o.a}, {o.a, o.b}} {
 			from, to := step[0], step[1]
 			acceptMoves(to, from.Name())
 			startMove(from, to, mover)
@@ -182,7 +183,7 @@ func TestSharedDomainContacts(t *testing.T) {
 }
 
 func TestSharedDomainPolicy(t *testing.T) {
-	withOutsider(t, func(t *testing.T, _ *simnode.Mesh, o *outsider) {
+	withOutsider(t, func(t *testing.T, _ *nodetest.Mesh, o *outsider) {
 		alice, mail := o.b.Login("alice", "desk", nil), "a.smith@mail.example"
 		askIQ(alice, "set", "", "<block xmlns='urn:xmpp:blocking'><item jid='pat@blocked.example'/></block>")
 		o.b.MustDo("wall.set", map[string]any{"name": "w", "side_a": []string{"domain:sim.test"}, "side_b": []string{"domain:walled.example"}}, nil)
@@ -215,7 +216,7 @@ func TestSharedDomainPolicy(t *testing.T) {
 }
 
 func TestFederatedBounceReachesOfflineSender(t *testing.T) {
-	withOutsider(t, func(t *testing.T, _ *simnode.Mesh, o *outsider) {
+	withOutsider(t, func(t *testing.T, _ *nodetest.Mesh, o *outsider) {
 		o.set("federation.patience", "1m")
 		alice := o.b.Login("alice", "desk", nil)
 		chatTo(alice, "pat@down.example", "expires")

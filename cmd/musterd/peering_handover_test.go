@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	roster "muster/feature/contacts/roster/state"
 	peers "muster/feature/identity/peers/state"
 	messaging "muster/feature/messaging/message"
@@ -17,54 +17,54 @@ import (
 	"muster/log"
 )
 
-func unpair(x, y *simnode.Cluster) {
+func unpair(x, y *nodetest.Cluster) {
 	x.Must(removalOf(x, y.Name()))
 	y.Must(removalOf(y, x.Name()))
-	for _, c := range []*simnode.Cluster{x, y} {
+	for _, c := range []*nodetest.Cluster{x, y} {
 		c.Until("the directory is purged", trafficWait, func() bool { return len(peers.Orphans(controlOf(c))) == 0 })
 	}
 }
 
-func awaitRoster(c *simnode.Cluster, owner, want string) {
+func awaitRoster(c *nodetest.Cluster, owner, want string) {
 	c.Until(owner+"'s roster is "+want, trafficWait, func() bool { return rosterOf(c, owner) == want })
 }
 
 func TestHandoverLeavesNothingToInherit(t *testing.T) {
 	// Each case gives the JID of a's alice to another account while a and c are cut, and returns that account's cluster.
-	for name, replace := range map[string]func(m *simnode.Mesh, a, b, c *simnode.Cluster) *simnode.Cluster{
-		"created after the removal": func(_ *simnode.Mesh, a, _, c *simnode.Cluster) *simnode.Cluster {
+	for name, replace := range map[string]func(m *nodetest.Mesh, a, b, c *nodetest.Cluster) *nodetest.Cluster{
+		"created after the removal": func(_ *nodetest.Mesh, a, _, c *nodetest.Cluster) *nodetest.Cluster {
 			unpair(a, c)
 			c.CreateUsers("alice")
 			return c
 		},
-		"renamed after the removal": func(_ *simnode.Mesh, a, _, c *simnode.Cluster) *simnode.Cluster {
+		"renamed after the removal": func(_ *nodetest.Mesh, a, _, c *nodetest.Cluster) *nodetest.Cluster {
 			unpair(a, c)
 			c.Must(user.RenameEntry("dave@c.example", mover))
 			return c
 		},
-		"created on another peer": func(_ *simnode.Mesh, a, b, c *simnode.Cluster) *simnode.Cluster {
+		"created on another peer": func(_ *nodetest.Mesh, a, b, c *nodetest.Cluster) *nodetest.Cluster {
 			unpair(a, c)
 			b.CreateUsers("alice")
 			return b
 		},
-		"a peer's duplicate remains": func(_ *simnode.Mesh, a, b, c *simnode.Cluster) *simnode.Cluster {
+		"a peer's duplicate remains": func(_ *nodetest.Mesh, a, b, c *nodetest.Cluster) *nodetest.Cluster {
 			b.CreateUsers("alice")
 			c.Until("both list the JID", trafficWait, func() bool { return len(peers.Homes(controlOf(c), mover)) == 2 })
 			unpair(a, c)
 			return b
 		},
-		"a local duplicate": func(_ *simnode.Mesh, _, _, c *simnode.Cluster) *simnode.Cluster {
+		"a local duplicate": func(_ *nodetest.Mesh, _, _, c *nodetest.Cluster) *nodetest.Cluster {
 			c.CreateUsers("alice")
 			return c
 		},
-		"a duplicate is re-created after the removal": func(_ *simnode.Mesh, a, _, c *simnode.Cluster) *simnode.Cluster {
+		"a duplicate is re-created after the removal": func(_ *nodetest.Mesh, a, _, c *nodetest.Cluster) *nodetest.Cluster {
 			c.CreateUsers("alice")
 			unpair(a, c)
 			c.Must(user.EraseEntry(mover))
 			c.CreateUsers("alice")
 			return c
 		},
-		"re-created while unpaired": func(m *simnode.Mesh, a, _, c *simnode.Cluster) *simnode.Cluster {
+		"re-created while unpaired": func(m *nodetest.Mesh, a, _, c *nodetest.Cluster) *nodetest.Cluster {
 			unpair(a, c)
 			a.Must(user.EraseEntry(mover))
 			a.CreateUsers("alice")
@@ -72,7 +72,7 @@ func TestHandoverLeavesNothingToInherit(t *testing.T) {
 			m.Peer(a, c)
 			return a
 		},
-		"re-created on its cluster": func(m *simnode.Mesh, a, _, c *simnode.Cluster) *simnode.Cluster {
+		"re-created on its cluster": func(m *nodetest.Mesh, a, _, c *nodetest.Cluster) *nodetest.Cluster {
 			a.Must(user.EraseEntry(mover))
 			a.CreateUsers("alice")
 			m.Heal(a, c)
@@ -80,7 +80,7 @@ func TestHandoverLeavesNothingToInherit(t *testing.T) {
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b, c := meshOfThree(m, 1, 1)
 				_, carol := grantRights(t, a, c)
 				m.Cut(a, c)
@@ -108,7 +108,7 @@ func TestHandoverLeavesNothingToInherit(t *testing.T) {
 }
 
 func TestHandoverSparesTheSameAccount(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		alice, carol := grantRights(t, a, c)
 		m.Cut(a, c)
@@ -133,7 +133,7 @@ func TestHandoverSparesTheSameAccount(t *testing.T) {
 }
 
 func TestHandoverByRenameKeepsQueuedMessages(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		m.Cut(a, c)
 		time.Sleep(10 * time.Second)
@@ -148,11 +148,11 @@ func TestHandoverByRenameKeepsQueuedMessages(t *testing.T) {
 }
 
 func TestMoveKeepsEachSendersOrder(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		a.CreateUsers("anne")
 		acceptMoves(b, "a")
-		senders := []*simnode.Client{a.Login("anne", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)}
+		senders := []*nodetest.Client{a.Login("anne", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)}
 		const count = 80
 		cut := false
 		startMove(a, b, mover)
@@ -183,7 +183,7 @@ func TestMoveKeepsEachSendersOrder(t *testing.T) {
 }
 
 func TestHandoverSparesAnAccountRenamedOntoAFreedJID(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		const anne = "anne@sim.test"
 		a.CreateUsers("anne")
@@ -202,7 +202,7 @@ func TestHandoverSparesAnAccountRenamedOntoAFreedJID(t *testing.T) {
 	})
 }
 
-func awaitIdentity(c, home *simnode.Cluster, name string) {
+func awaitIdentity(c, home *nodetest.Cluster, name string) {
 	peer, _ := peeringOf(c.AnyReady()).PeerByName(home.Name())
 	c.Until("the identity of "+name+" is listed", trafficWait, func() bool {
 		return peers.ListedIdentity(controlOf(c), peer.ID, name) == peers.Identity(controlOf(home), name)
@@ -210,7 +210,7 @@ func awaitIdentity(c, home *simnode.Cluster, name string) {
 }
 
 func TestMoveSurvivesACrashDuringTheRelease(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		acceptMoves(b, "a")
 		bob, carol, identity := b.Login("bob", "desk", nil), c.Login("carol", "desk", nil), peers.Identity(controlOf(a), mover)
@@ -224,7 +224,7 @@ func TestMoveSurvivesACrashDuringTheRelease(t *testing.T) {
 		chatTo(carol, "alice", "deferred")
 		var store []*log.Entry
 		b.Until("the messages are held", trafficWait, func() bool {
-			store, _ = simnode.FeatureOf[*messaging.Feature](b.AnyReady()).ReleaseEntries(simnode.User("alice"))
+			store, _ = nodetest.FeatureOf[*messaging.Feature](b.AnyReady()).ReleaseEntries(nodetest.User("alice"))
 			return len(store) == len(want)
 		})
 		// The release stores two messages again, and the node dies before it removes any held one.
@@ -248,7 +248,7 @@ func TestMoveSurvivesACrashDuringTheRelease(t *testing.T) {
 }
 
 func TestReconcileCancelsOneSidedSubscriptions(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		alice, carol := a.Login("alice", "desk", nil), c.Login("carol", "desk", nil)
 		askIQ(alice, "get", "", "<query xmlns='jabber:iq:roster'/>")
@@ -268,7 +268,7 @@ func TestReconcileCancelsOneSidedSubscriptions(t *testing.T) {
 		} {
 			alice.Forget()
 			c.Must(step.change...)
-			err := simnode.FeatureOf[*move.Feature](a.AnyReady()).Reconcile(t.Context(), peer.ID)
+			err := nodetest.FeatureOf[*move.Feature](a.AnyReady()).Reconcile(t.Context(), peer.ID)
 			if got := rosterOf(a, "alice"); err != nil || got != "carol@sim.test "+step.want {
 				t.Fatalf("alice's roster has %q, want %s: %v", got, step.want, err)
 			}
@@ -278,10 +278,10 @@ func TestReconcileCancelsOneSidedSubscriptions(t *testing.T) {
 }
 
 func TestDeletionCancelsFederatedSubscriptions(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
-		a, contact := m.Add("a", 1), simnode.User("pat@partner.example")
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
+		a, contact := m.Add("a", 1), nodetest.User("pat@partner.example")
 		a.CreateUsers("alice")
-		a.Must(roster.SubscriptionEntry(roster.Request{From: simnode.User("alice"), To: contact, Type: roster.Subscribe}), user.EraseEntry(mover))
+		a.Must(roster.SubscriptionEntry(roster.Request{From: nodetest.User("alice"), To: contact, Type: roster.Subscribe}), user.EraseEntry(mover))
 		a.Until("the user is purged", trafficWait, func() bool { return user.MessagesSettled(controlOf(a), mover) })
 		messages, queued := a.AnyReady().Node().Router().Messages(), ""
 		for _, n := range message.Queue(messages, contact.String()) {

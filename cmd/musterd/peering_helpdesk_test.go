@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/feature/federation"
 	"muster/fsm/config"
@@ -17,7 +17,7 @@ import (
 )
 
 func TestPeerDisplayNames(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.CreateUsers("alice")
 		b.Must(user.CreateEntry(user.User{Name: "bob@sim.test", DisplayName: "Bob <B>", IM: true, Presence: true}))
@@ -44,7 +44,7 @@ func TestPeerDisplayNames(t *testing.T) {
 }
 
 func TestOperationsNameThePeer(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		alice, bob := a.Login("alice", "desk", nil), b.Login("bob", "desk", nil)
 		chatTo(alice, "bob", "question")
@@ -100,7 +100,7 @@ func TestOperationsNameThePeer(t *testing.T) {
 }
 
 func TestPeerBounceReachesOfflineSender(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		a.Must(config.SetEntry("federation.patience", "1m", 0))
 		m.Cut(a, b)
@@ -122,7 +122,7 @@ func TestPeerBounceReachesOfflineSender(t *testing.T) {
 }
 
 func TestTraceExplainsRefusalOfPeersMessage(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.CreateUsers("alice")
 		b.CreateUsers("bob")

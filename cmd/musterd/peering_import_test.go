@@ -4,13 +4,13 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/fsm/audit"
 )
 
 func TestPeerAuditsImportedSubscriptions(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.CreateUsers("alice")
 		b.CreateUsers("bob")
@@ -18,7 +18,7 @@ func TestPeerAuditsImportedSubscriptions(t *testing.T) {
 		awaitHome(a, "bob", "b", time.Minute)
 		awaitHome(b, "alice", "a", time.Minute)
 
-		alice, bob := simnode.User("alice").String(), simnode.User("bob").String()
+		alice, bob := nodetest.User("alice").String(), nodetest.User("bob").String()
 		a.MustDo("roster.import", map[string]any{"body": []adminapi.Pair{{User: alice, Contact: bob}}}, nil)
 
 		var subjects string

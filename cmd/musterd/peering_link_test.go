@@ -13,7 +13,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/identity/peers/state"
 	"muster/feature/peering"
 	"muster/fsm/config"
@@ -24,19 +24,17 @@ import (
 )
 
 // inMesh runs a test in a bubble with a mesh that has no clusters yet.
-func inMesh(t *testing.T, test func(t *testing.T, m *simnode.Mesh)) {
+func inMesh(t *testing.T, test func(t *testing.T, m *nodetest.Mesh)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m := simnode.NewMesh(t, simnode.Options{Seed: 1, Features: features, Cert: simCert(t), Raft: simTiming})
-		defer m.Close()
-		test(t, m)
+		test(t, nodetest.NewMesh(t, nodetest.ClusterOptions{Open: simNode, Seed: 1}))
 	})
 }
 
-func peeringOf(h *simnode.Host) *peering.Feature { return simnode.FeatureOf[*peering.Feature](h) }
+func peeringOf(h *nodetest.Host) *peering.Feature { return nodetest.FeatureOf[*peering.Feature](h) }
 
 func TestPeerCallsAndStreams(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		b.CreateUsers("bob")
 		m.Peer(a, b)
@@ -48,7 +46,7 @@ func TestPeerCallsAndStreams(t *testing.T) {
 			return append(req, p.Name...), nil
 		})
 		to.HandleStream("echo", func(_ peering.Peer, c net.Conn) { _, _ = io.Copy(c, c) })
-		home, ok := from.HomeOf(simnode.User("bob"))
+		home, ok := from.HomeOf(nodetest.User("bob"))
 		if !ok || home.Name != "b" {
 			t.Fatalf("home of bob: %v", home)
 		}
@@ -77,7 +75,7 @@ func TestPeerCallsAndStreams(t *testing.T) {
 	})
 }
 
-func peerStatusOf(c *simnode.Cluster, peer string) peeringapi.PeerStatus {
+func peerStatusOf(c *nodetest.Cluster, peer string) peeringapi.PeerStatus {
 	var status peeringapi.Status
 	c.MustDo("peer.status", nil, &status)
 	if i := slices.IndexFunc(status.Peers, func(p peeringapi.PeerStatus) bool { return p.Peer == peer }); i >= 0 {
@@ -87,7 +85,7 @@ func peerStatusOf(c *simnode.Cluster, peer string) peeringapi.PeerStatus {
 }
 
 // awaitSteps waits until a peer's DNS, TCP, TLS and sync states are as given, and returns the problem.
-func awaitSteps(t *testing.T, c *simnode.Cluster, peer, want string) (problem string) {
+func awaitSteps(t *testing.T, c *nodetest.Cluster, peer, want string) (problem string) {
 	t.Helper()
 	var s peeringapi.PeerStatus
 	for end := time.Now().Add(2 * time.Minute); time.Now().Before(end); time.Sleep(250 * time.Millisecond) {
@@ -99,7 +97,7 @@ func awaitSteps(t *testing.T, c *simnode.Cluster, peer, want string) (problem st
 	return ""
 }
 
-func awaitPeerAlarms(c *simnode.Cluster, want ...string) {
+func awaitPeerAlarms(c *nodetest.Cluster, want ...string) {
 	c.Until(fmt.Sprint("the alarms ", want), 2*time.Minute, func() bool {
 		var got []string
 		for _, a := range c.AnyReady().Node().Alarms().Active() {
@@ -113,10 +111,10 @@ func awaitPeerAlarms(c *simnode.Cluster, want ...string) {
 }
 
 // awaitHome waits until every ready node routes a user to a peer, or with "" to none.
-func awaitHome(c *simnode.Cluster, name, want string, most time.Duration) {
-	j := simnode.User(name)
+func awaitHome(c *nodetest.Cluster, name, want string, most time.Duration) {
+	j := nodetest.User(name)
 	c.Until(c.Name()+" routes "+name+" to "+want, most, func() bool {
-		return !slices.ContainsFunc(c.Ready(), func(h *simnode.Host) bool {
+		return !slices.ContainsFunc(c.Ready(), func(h *nodetest.Host) bool {
 			home, _ := peeringOf(h).HomeOf(j)
 			return home.Name != want || (user.RemoteTransport(h.Node().State(), j) == peering.Transport) != (want != "")
 		})
@@ -131,13 +129,13 @@ func wantRefusal(t *testing.T, err error, text string) {
 }
 
 func TestPeerPairing(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
 		invite := func(name string) (token peeringapi.Invitation) {
 			a.MustDo("peer.invite", peeringapi.Invite{LocalName: name, Minutes: 1}, &token)
 			return token
 		}
-		add := func(on *simnode.Cluster, token peeringapi.Invitation, name string) error {
+		add := func(on *nodetest.Cluster, token peeringapi.Invitation, name string) error {
 			return on.Do("peer.add", peeringapi.Add{Address: token.Address, Token: token.Token, LocalName: name}, nil)
 		}
 		wantRefusal(t, add(b, invite(""), ""), "both clusters are named sim")
@@ -151,13 +149,14 @@ func TestPeerPairing(t *testing.T) {
 
 		// The refusals left the token unused. b dies after a has committed, and repeats the command.
 		host, done := b.AnyReady(), make(chan error)
-		host.Stall(true)
+		host.SetDisk(nodetest.Disk{Stalled: true})
 		go func() {
 			done <- host.Do("peer.add", peeringapi.Add{Address: token.Address, Token: token.Token, LocalName: "b"}, nil)
 		}()
 		a.Until("a has added b", time.Minute, func() bool { return len(peeringOf(a.AnyReady()).Peers()) == 1 })
 		b.KillAll()
 		<-done
+		host.SetDisk(nodetest.Disk{})
 		if b.StartAll(); len(peeringOf(host).Peers()) > 0 {
 			t.Error("b committed despite its stalled disk")
 		}
@@ -179,7 +178,7 @@ func TestPeerPairing(t *testing.T) {
 }
 
 func TestPeerDirectory(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1, "only-c.test")
 		a.CreateUsers("twin")
 		b.CreateUsers("twin", "bob")
@@ -218,7 +217,7 @@ func TestPeerDirectory(t *testing.T) {
 }
 
 func TestPeerRemoval(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 2), m.Add("b", 1), m.Add("c", 1)
 		b.CreateUsers("bob", "twin")
 		m.Peer(a, c)
@@ -262,7 +261,7 @@ func TestPeerRemoval(t *testing.T) {
 }
 
 func TestPeerFailures(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
 		m.Peer(a, b, c)
 		awaitSteps(t, a, "b", "ok ok ok ok")
@@ -300,7 +299,7 @@ func TestPeerFailures(t *testing.T) {
 }
 
 func TestPeerSyncProblems(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
 		m.Peer(a, b, c)
 		b.Must(config.SetEntry(peering.SchemeSetting, user.SchemeDirectoryURI, 0))
@@ -325,7 +324,7 @@ func TestPeerSyncProblems(t *testing.T) {
 }
 
 func TestPeerMembership(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 3), m.Add("b", 1)
 		m.Peer(a, b)
 		first := a.Leader()
@@ -337,7 +336,7 @@ func TestPeerMembership(t *testing.T) {
 		awaitSteps(t, b, "a", "ok degraded ok ok")
 
 		a.StartAll()
-		a.Until("a node joins", time.Minute, a.Join)
+		a.Join()
 		b.Until("b knows it", time.Minute, func() bool { return peerStatusOf(b, "a").Nodes == 4 })
 		a.StartAll()
 		awaitSteps(t, b, "a", "ok ok ok ok")

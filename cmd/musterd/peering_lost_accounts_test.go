@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	pubsub "muster/feature/messaging/pubsub/state"
 	"muster/feature/peering"
 	"muster/feature/peering/move"
@@ -17,7 +17,7 @@ import (
 const pepOwner = "carol@sim.test"
 
 // guestOnTarget lets alice of a read and subscribe to a PEP node of carol, who is about to move from c to a.
-func guestOnTarget(t *testing.T, m *simnode.Mesh) (a, c *simnode.Cluster) {
+func guestOnTarget(t *testing.T, m *nodetest.Mesh) (a, c *nodetest.Cluster) {
 	a, _, c = meshOfThree(m, 1, 1)
 	alice, _ := grantRights(t, a, c)
 	mustContain(t, "subscribing", askIQ(alice, "set", pepOwner,
@@ -26,7 +26,7 @@ func guestOnTarget(t *testing.T, m *simnode.Mesh) (a, c *simnode.Cluster) {
 	return a, c
 }
 
-func awaitOwnersMove(c *simnode.Cluster, what string, reached func(move.Progress) bool) (p move.Progress) {
+func awaitOwnersMove(c *nodetest.Cluster, what string, reached func(move.Progress) bool) (p move.Progress) {
 	c.Until("the move "+what, 3*trafficWait, func() bool {
 		var s move.Status
 		if c.Do("move.status", move.Filter{User: pepOwner}, &s) != nil || len(s.Moves) == 0 {
@@ -38,12 +38,12 @@ func awaitOwnersMove(c *simnode.Cluster, what string, reached func(move.Progress
 	return p
 }
 
-func expectGuestsAfterMove(t *testing.T, from, to *simnode.Cluster, want string) {
+func expectGuestsAfterMove(t *testing.T, from, to *nodetest.Cluster, want string) {
 	t.Helper()
 	awaitOwnersMove(from, "is done", func(p move.Progress) bool { return p.Phase == "done" })
 
 	got := ""
-	for _, p := range pubsub.Listed(controlOf(to), simnode.User("carol"), "urn:example:note") {
+	for _, p := range pubsub.Listed(controlOf(to), nodetest.User("carol"), "urn:example:note") {
 		got += fmt.Sprint(p.JID, " ", p.Affiliation, " ", len(p.Subscriptions))
 	}
 	if got != want {
@@ -52,7 +52,7 @@ func expectGuestsAfterMove(t *testing.T, from, to *simnode.Cluster, want string)
 }
 
 func TestMoveLeavesOutALostGuest(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, c := guestOnTarget(t, m)
 		loseAccount(a)
 		m.Settle(a, c)
@@ -63,7 +63,7 @@ func TestMoveLeavesOutALostGuest(t *testing.T) {
 }
 
 func TestMoveWaitsForAGuestsRename(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, c := guestOnTarget(t, m)
 		peeringOf(c.AnyReady()).Handle("user.renames", func(context.Context, peering.Peer, []byte) ([]byte, error) {
 			return nil, fault.New(fault.Unavailable, "test", "", "not yet")

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/auth"
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	blocking "muster/feature/contacts/blocking/state"
 	roster "muster/feature/contacts/roster/state"
 	peers "muster/feature/identity/peers/state"
@@ -28,18 +28,18 @@ import (
 
 const mover = "alice@sim.test"
 
-func controlOf(c *simnode.Cluster) fsm.Reader { return c.AnyReady().Node().State() }
+func controlOf(c *nodetest.Cluster) fsm.Reader { return c.AnyReady().Node().State() }
 
-func acceptMoves(c *simnode.Cluster, from string) {
+func acceptMoves(c *nodetest.Cluster, from string) {
 	c.Must(config.SetEntry("peering.accept_moves_from", from, 0))
 }
 
-func startMove(from, to *simnode.Cluster, users ...string) {
+func startMove(from, to *nodetest.Cluster, users ...string) {
 	from.MustDo("user.move", move.Request{Users: users, To: to.Name()}, nil)
 }
 
 // awaitPhase waits until the latest move of the mover is in a phase.
-func awaitPhase(c *simnode.Cluster, phase string) (p move.Progress) {
+func awaitPhase(c *nodetest.Cluster, phase string) (p move.Progress) {
 	c.Until("the move on "+c.Name()+" is "+phase, trafficWait, func() bool {
 		var s move.Status
 		if c.Do("move.status", move.Filter{User: mover}, &s) != nil || len(s.Moves) == 0 {
@@ -52,7 +52,7 @@ func awaitPhase(c *simnode.Cluster, phase string) (p move.Progress) {
 }
 
 // archiveOf returns the texts of a user's archive.
-func archiveOf(c *simnode.Cluster, owner string) (all []string) {
+func archiveOf(c *nodetest.Cluster, owner string) (all []string) {
 	page, _ := message.Read(c.AnyReady().Node().Router().Messages(), message.Query{Owner: owner, Max: 10_000})
 	for _, m := range page.Messages {
 		if found := bodyPattern.FindSubmatch(m.XML); found != nil {
@@ -70,7 +70,7 @@ func numbered(prefix string, n int) (all []string) {
 }
 
 // expectOnce waits for messages and checks that none came twice.
-func expectOnce(t *testing.T, cl *simnode.Client, prefix string, want []string) {
+func expectOnce(t *testing.T, cl *nodetest.Client, prefix string, want []string) {
 	t.Helper()
 	for _, body := range want {
 		cl.Expect("<body>" + body + "<")
@@ -82,7 +82,7 @@ func expectOnce(t *testing.T, cl *simnode.Client, prefix string, want []string) 
 }
 
 func TestMovedUserKeepsEverything(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
 		a.CreateUsers("alice", "anne", "amy")
 		b.CreateUsers("bob")
@@ -93,7 +93,7 @@ func TestMovedUserKeepsEverything(t *testing.T) {
 		a.Must(user.PasswordEntry(mover, v256, v1), user.UpdateEntry(mover, user.Update{Admin: new(true)}), user.UpdateEntry("anne@sim.test", user.Update{Admin: new(true)}))
 		a.Must(config.SetEntry("compliance.enabled", "true", 0))
 		alice := a.Login("alice", "desk", nil)
-		contacts := []*simnode.Client{a.Login("anne", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)}
+		contacts := []*nodetest.Client{a.Login("anne", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)}
 		amy := a.Login("amy", "desk", nil) // moves too
 		for _, contact := range append(contacts, amy) {
 			subscribeBoth(alice, contact)
@@ -139,7 +139,7 @@ func TestMovedUserKeepsEverything(t *testing.T) {
 		}
 		awaitPhase(a, "done")
 		awaitPhase(b, "done")
-		if how, _ := alice.Ended(); how != "not-authorized" {
+		if how := alice.Ended(); how != "not-authorized" {
 			t.Errorf("the session on the source ended with %q", how)
 		}
 		if u, _ := user.Get(controlOf(b), mover); !u.Active() || u.Admin || !reflect.DeepEqual(u.SHA256, v256) {
@@ -200,7 +200,7 @@ func TestMovedUserKeepsEverything(t *testing.T) {
 func TestMoveEndsWhileMessagesArrive(t *testing.T) {
 	for _, event := range []string{"none", "target crash", "source crash", "cancellation"} {
 		t.Run(event, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b := m.Add("a", 1), m.Add("b", 1)
 				a.CreateUsers("alice", "anne")
 				m.Peer(a, b)
@@ -245,7 +245,7 @@ func TestMoveEndsWhileMessagesArrive(t *testing.T) {
 }
 
 func TestMoveIsRefused(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.CreateUsers("alice")
 		m.Peer(a, b)
@@ -295,7 +295,7 @@ func TestMoveIsRefused(t *testing.T) {
 		b.Must(user.EraseEntry(mover), config.ResetEntry("blocking.max_blocked", 0))
 		a.Must(compliance.PlaceEntry("case", "", "test", []string{mover}))
 		notStarted("legal hold")
-		a.Must(compliance.ReleaseEntry("case"), blocking.GroupEntry("traders", []jid.JID{simnode.User("alice")}, nil),
+		a.Must(compliance.ReleaseEntry("case"), blocking.GroupEntry("traders", []jid.JID{nodetest.User("alice")}, nil),
 			blocking.WallEntry(blocking.Wall{Name: "w", Sides: [2][]blocking.Party{{{Kind: blocking.LocalGroup, Name: "traders"}}, {{Kind: blocking.Domain, Name: "example.org"}}}}))
 		time.Sleep(time.Second) // for the wall to be compiled
 		notStarted("ethical wall")
@@ -307,7 +307,7 @@ func TestMoveIsRefused(t *testing.T) {
 
 // stalledMove starts a move that stops for half a minute while both clusters have the account, because c cannot learn of it.
 // Then a contact on each cluster has written to the mover.
-func stalledMove(m *simnode.Mesh, nodesA int) (a, b, c *simnode.Cluster, sent []string) {
+func stalledMove(m *nodetest.Mesh, nodesA int) (a, b, c *nodetest.Cluster, sent []string) {
 	a, b, c = m.Add("a", nodesA), m.Add("b", 1), m.Add("c", 1)
 	a.CreateUsers("alice", "anne")
 	b.CreateUsers("bob")
@@ -321,7 +321,7 @@ func stalledMove(m *simnode.Mesh, nodesA int) (a, b, c *simnode.Cluster, sent []
 	startMove(a, b, mover)
 	b.Until("the target has the account", trafficWait, func() bool { return user.Exists(controlOf(b), mover) })
 	time.Sleep(time.Second)
-	for _, contact := range []*simnode.Client{anne, bob, carol} {
+	for _, contact := range []*nodetest.Client{anne, bob, carol} {
 		chatTo(contact, "alice", "m "+contact.User.Local)
 	}
 	anne.Send("<presence type='subscribe' to='" + mover + "'/>")
@@ -330,7 +330,7 @@ func stalledMove(m *simnode.Mesh, nodesA int) (a, b, c *simnode.Cluster, sent []
 }
 
 func TestAttachedUserDoesNotMove(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c, _ := stalledMove(m, 1)
 		password := user.Verifier{Iterations: 4096, Salt: make([]byte, 16), StoredKey: make([]byte, 32), ServerKey: make([]byte, 32)}
 		a.Must(user.ResetEntry(mover, password, user.Verifier{}, user.Retained{}, true))
@@ -350,7 +350,7 @@ func TestAttachedUserDoesNotMove(t *testing.T) {
 }
 
 func TestSuspensionCancelsMove(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c, _ := stalledMove(m, 1)
 		u, _ := user.Get(controlOf(a), mover)
 		a.Must(user.DirectoryEntry(u, user.Directory{Status: user.DirectoryMissing, ID: "entry"}))
@@ -367,9 +367,9 @@ func TestSuspensionCancelsMove(t *testing.T) {
 func TestInterruptedMoveResumes(t *testing.T) {
 	for name, tt := range map[string]struct {
 		nodes     int
-		interrupt func(t *testing.T, m *simnode.Mesh, a, b *simnode.Cluster)
+		interrupt func(t *testing.T, m *nodetest.Mesh, a, b *nodetest.Cluster)
 	}{
-		"both are killed": {1, func(_ *testing.T, _ *simnode.Mesh, a, b *simnode.Cluster) {
+		"both are killed": {1, func(_ *testing.T, _ *nodetest.Mesh, a, b *nodetest.Cluster) {
 			a.KillAll()
 			b.KillAll()
 			a.StartAll()
@@ -379,17 +379,17 @@ func TestInterruptedMoveResumes(t *testing.T) {
 			a.KillAll()
 			a.StartAll()
 		}},
-		"source nodes fail in turn": {3, func(_ *testing.T, _ *simnode.Mesh, a, _ *simnode.Cluster) {
+		"source nodes fail in turn": {3, func(_ *testing.T, _ *nodetest.Mesh, a, _ *nodetest.Cluster) {
 			for _, h := range a.Hosts() {
 				h.Kill(100)
 				time.Sleep(8 * time.Second)
 				a.StartAll()
 			}
 		}},
-		"the link is cut after the handover": {1, func(t *testing.T, m *simnode.Mesh, a, b *simnode.Cluster) {
+		"the link is cut after the handover": {1, func(t *testing.T, m *nodetest.Mesh, a, b *nodetest.Cluster) {
 			awaitPhase(a, "forwarding")
 			m.Cut(a, b)
-			for _, c := range []*simnode.Cluster{a, b} {
+			for _, c := range []*nodetest.Cluster{a, b} {
 				if err := c.Do("move.cancel", move.Cancellation{Users: []string{mover}}, nil); !fault.Is(err, fault.Conflict) {
 					t.Errorf("cancelling on %s: %v", c.Name(), err)
 				}
@@ -399,7 +399,7 @@ func TestInterruptedMoveResumes(t *testing.T) {
 		}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b, c, sent := stalledMove(m, tt.nodes)
 				tt.interrupt(t, m, a, b)
 				m.Heal(b, c)
@@ -417,7 +417,7 @@ func TestInterruptedMoveResumes(t *testing.T) {
 }
 
 func TestCancelledMoveReturnsMessages(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, _, sent := stalledMove(m, 1)
 		m.Cut(a, b)
 		a.MustDo("move.cancel", move.Cancellation{All: true}, nil)
@@ -436,11 +436,11 @@ func TestCancelledMoveReturnsMessages(t *testing.T) {
 func TestRemovingThePeerEndsAMove(t *testing.T) {
 	for phase, keeper := range map[string]int{"switching": 0, "forwarding": 1} {
 		t.Run(phase, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b, _, _ := stalledMove(m, 1)
 				awaitPhase(a, phase)
 				m.Cut(a, b)
-				both := []*simnode.Cluster{a, b}
+				both := []*nodetest.Cluster{a, b}
 				for i, c := range both {
 					c.Must(removalOf(c, both[1-i].Name()))
 				}
@@ -456,14 +456,14 @@ func TestRemovingThePeerEndsAMove(t *testing.T) {
 	}
 }
 
-func removalOf(c *simnode.Cluster, peer string) *log.Entry {
+func removalOf(c *nodetest.Cluster, peer string) *log.Entry {
 	p, _ := peeringOf(c.AnyReady()).PeerByName(peer)
 	return peers.RemoveEntry(p.ID)
 }
 
-func rosterOf(c *simnode.Cluster, owner string) string {
+func rosterOf(c *nodetest.Cluster, owner string) string {
 	var all []string
-	for _, i := range roster.OwnItems(controlOf(c), simnode.User(owner)) {
+	for _, i := range roster.OwnItems(controlOf(c), nodetest.User(owner)) {
 		all = append(all, i.Contact.String()+" "+i.Sub.String())
 	}
 	return strings.Join(all, ", ")
@@ -473,7 +473,7 @@ func rosterOf(c *simnode.Cluster, owner string) string {
 func TestMoveRepeatsNoUnacknowledgedMessage(t *testing.T) {
 	for name, readBefore := range map[string]bool{"offline": false, "read before the move": true} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b, c := meshOfThree(m, 1, 1)
 				acceptMoves(b, "a")
 				carol := c.Login("carol", "desk", nil)

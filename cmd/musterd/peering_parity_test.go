@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/peering/relay"
 	"muster/fsm/config"
 	"muster/internal/jid"
@@ -16,8 +16,8 @@ import (
 // parity is the setting of a scenario: a host who owns a members-only room, and a guest who is a member.
 type parity struct {
 	*testing.T
-	near, far       *simnode.Cluster // of the host and the guest; the same in the local run
-	host, guest     *simnode.Client
+	near, far       *nodetest.Cluster // of the host and the guest; the same in the local run
+	host, guest     *nodetest.Client
 	room, guestRoom string // as each addresses it
 }
 
@@ -25,22 +25,22 @@ func attributeOf(xml, element, name string) string {
 	return regexp.MustCompile("<" + element + `[^>]* ` + name + `="([^"]*)"`).FindStringSubmatch(xml)[1]
 }
 
-func itemsOf(cl *simnode.Client, owner, node string) string {
+func itemsOf(cl *nodetest.Client, owner, node string) string {
 	return askIQ(cl, "get", owner, "<pubsub xmlns='http://jabber.org/protocol/pubsub'><items node='"+node+"'/></pubsub>")
 }
 
-func configureRoom(owner *simnode.Client, room, field, value string) {
+func configureRoom(owner *nodetest.Client, room, field, value string) {
 	askIQ(owner, "set", room, "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'><field var='muc#roomconfig_"+field+"'><value>"+value+"</value></field></x></query>")
 }
 
 const displayedNode = "urn:xmpp:mds:displayed:0"
 
-func markRead(cl *simnode.Client, room, id string) {
+func markRead(cl *nodetest.Client, room, id string) {
 	cl.Send("<message type='groupchat' to='" + room + "'><displayed xmlns='urn:xmpp:chat-markers:0' id='" + id + "'/><displayed xmlns='" + displayedNode + "'><stanza-id xmlns='urn:xmpp:sid:0' by='" + room + "' id='" + id + "'/></displayed></message>")
 }
 
 // enablePush registers the guest for push notifications and returns the push service.
-func (p parity) enablePush(policy string) *simnode.Client {
+func (p parity) enablePush(policy string) *nodetest.Client {
 	name := "push-" + p.guest.User.Local
 	p.far.CreateUsers(name)
 	p.far.Must(config.SetEntry("push.rooms", policy, 0), config.SetEntry("push.tell_text", "true", 0), config.SetEntry("push.tell_sender", "true", 0))
@@ -51,7 +51,7 @@ func (p parity) enablePush(policy string) *simnode.Client {
 }
 
 // closeApp is enablePush for a guest who then disconnects.
-func (p parity) closeApp(policy string) *simnode.Client {
+func (p parity) closeApp(policy string) *nodetest.Client {
 	service := p.enablePush(policy)
 	p.guest.Disconnect(true)
 	time.Sleep(time.Second)
@@ -176,7 +176,7 @@ var parityScenarios = []struct {
 func TestPeerParity(t *testing.T) {
 	for _, where := range []string{"local", "peer"} {
 		t.Run(where, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b := m.Add("a", 1), m.Add("b", 1)
 				a.Must(config.SetEntry("rooms.mesh_name", "rooms-a", 0))
 				far, service := a, "@conference.sim.test"
@@ -202,11 +202,11 @@ func TestPeerParity(t *testing.T) {
 
 // TestMeshNameKeepsAliases: rooms.mesh_name never takes over an alias, and the health check reports an unusable value.
 func TestMeshNameKeepsAliases(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.Must(config.SetEntry("rooms.names", "conference chat-a", 0))
 		m.Peer(a, b)
-		f := simnode.FeatureOf[*relay.Feature](a.AnyReady())
+		f := nodetest.FeatureOf[*relay.Feature](a.AnyReady())
 		for name, usable := range map[string]bool{"rooms-a": true, "conference-a": false, "rooms-b": false, "rooms-x": false} {
 			a.Must(config.SetEntry("rooms.mesh_name", name, 0))
 			time.Sleep(time.Second)
@@ -223,7 +223,7 @@ func TestMeshNameKeepsAliases(t *testing.T) {
 }
 
 func TestRoomReadStateFollowsAMove(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.CreateUsers("alice")
 		m.Peer(a, b)
@@ -240,7 +240,7 @@ func TestRoomReadStateFollowsAMove(t *testing.T) {
 }
 
 func TestPeerReportsOnlyItsOwnRooms(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, _ := meshOfThree(m, 1, 1)
 		link := peeringOf(a.AnyReady())
 		b, _ := link.PeerByName("b")
@@ -253,7 +253,7 @@ func TestPeerReportsOnlyItsOwnRooms(t *testing.T) {
 }
 
 func TestUnreadCountFollowsAMove(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.CreateUsers("alice", "bob")
 		m.Peer(a, b)

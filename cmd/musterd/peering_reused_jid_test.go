@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/federation/remote"
 	peers "muster/feature/identity/peers/state"
 	message "muster/feature/messaging/message/state"
@@ -16,34 +16,35 @@ import (
 	"muster/feature/peering/move"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/replication"
 )
 
-func renameAndSettle(c *simnode.Cluster, from, to string) {
+func renameAndSettle(c *nodetest.Cluster, from, to string) {
 	if res, err := c.Leader().Propose(user.RenameEntry(from, to)); err != nil || res[0].Err != nil {
 		panic(fmt.Sprint(res, err))
 	}
 	c.Until("the JID is free", trafficWait, func() bool { return user.MessagesSettled(c.Leader().Node().Router().State(), from) })
 }
 
-func createAtLeader(c *simnode.Cluster, name string) {
+func createAtLeader(c *nodetest.Cluster, name string) {
 	if res, err := c.Leader().Propose(user.CreateEntry(user.User{Name: name, IM: true, Presence: true})); err != nil || res[0].Err != nil {
 		panic(fmt.Sprint(res, err))
 	}
 }
 
-func lastFollower(c *simnode.Cluster) *simnode.Host {
-	followers := slices.DeleteFunc(c.Hosts(), func(h *simnode.Host) bool { return h == c.Leader() })
+func lastFollower(c *nodetest.Cluster) *nodetest.Host {
+	followers := slices.DeleteFunc(c.Hosts(), func(h *nodetest.Host) bool { return h == c.Leader() })
 	return followers[len(followers)-1]
 }
 
 // userHandledBy creates users on a peer, and returns one whose outbound queue and inbound stanzas a node handles.
-func userHandledBy(t *testing.T, m *simnode.Mesh, peer, c *simnode.Cluster, h *simnode.Host) string {
+func userHandledBy(t *testing.T, m *nodetest.Mesh, peer, c *nodetest.Cluster, h *nodetest.Host) string {
 	names := strings.Fields("u0 u1 u2 u3 u4 u5 u6 u7 u8 u9 u10 u11 u12 u13 u14 u15")
 	peer.CreateUsers(names...)
 	m.Peer(peer, c)
 	time.Sleep(2 * time.Second) // the first resynchronization
 	for _, name := range names {
-		if node, _ := h.Node().Router().ServiceHome(simnode.User(name)); node == h.Node().Router().Node() {
+		if node, _ := h.Node().Router().ServiceHome(nodetest.User(name)); node == h.Node().Router().Node() {
 			return name
 		}
 	}
@@ -52,28 +53,28 @@ func userHandledBy(t *testing.T, m *simnode.Mesh, peer, c *simnode.Cluster, h *s
 }
 
 func TestReusedJIDWithLaggingSender(t *testing.T) {
-	for _, messageLog := range []bool{false, true} {
-		t.Run(fmt.Sprint("message log ", messageLog), func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	for _, lagging := range []string{replication.ControlLog, replication.MessageLog} {
+		t.Run(fmt.Sprint("message log ", lagging == replication.MessageLog), func(t *testing.T) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, c := m.Add("a", 1), m.Add("c", 3)
 				c.CreateUsers("carol")
 				slow := lastFollower(c)
 				name := userHandledBy(t, m, a, c, slow)
-				old, carol := simnode.User(name).String(), c.Login("carol", "desk", nil)
+				old, carol := nodetest.User(name).String(), c.Login("carol", "desk", nil)
 				m.Cut(a, c)
 				time.Sleep(10 * time.Second)
 				renameAndSettle(a, old, "renamed@sim.test")
 				a.CreateUsers(name)
 				chatTo(carol, name, "m old")
 				time.Sleep(500 * time.Millisecond)
-				queue := simnode.FeatureOf[*remote.Feature](slow)
-				slow.Lag(messageLog)
+				queue := nodetest.FeatureOf[*remote.Feature](slow)
+				slow.SetDisk(nodetest.Disk{StalledLog: lagging})
 				m.Heal(a, c)
 				for range 36 { // without backoff, because the node exits after five seconds in one write
 					time.Sleep(250 * time.Millisecond)
-					queue.Resume(simnode.User(name))
+					queue.Resume(nodetest.User(name))
 				}
-				slow.Stall(false)
+				slow.SetDisk(nodetest.Disk{})
 				expectOnce(t, a.Login(name, "desk", nil), "m ", nil)
 				expectOnce(t, a.Login("renamed", "desk", nil), "m ", []string{"m old"})
 			})
@@ -82,27 +83,27 @@ func TestReusedJIDWithLaggingSender(t *testing.T) {
 }
 
 func TestReusedJIDWithLaggingReceiver(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, c := m.Add("a", 3), m.Add("c", 1)
 		a.CreateUsers("alice")
 		slow := lastFollower(a)
 		chatTo(c.Login(userHandledBy(t, m, c, a, slow), "desk", nil), "alice", "m old")
 		r := slow.Node().Router()
 		a.Until("the message is stored", trafficWait, func() bool { return len(message.Queue(r.Messages(), mover)) == 1 })
-		slow.Lag(true)
+		slow.SetDisk(nodetest.Disk{StalledLog: replication.MessageLog})
 		renameAndSettle(a, mover, "alicia@sim.test")
 		createAtLeader(a, mover)
 		a.Until("the node knows the new account", trafficWait, func() bool { return user.Exists(r.State(), mover) && user.MessagesSettled(r.State(), mover) })
 		if all := message.Queue(r.Messages(), mover); len(all) != 1 || !r.Unsettled(mover) {
 			t.Errorf("the lagging node has the offline messages %v, and would attach the new account's sessions", all)
 		}
-		slow.Stall(false)
+		slow.SetDisk(nodetest.Disk{})
 		expectOnce(t, a.Login("alicia", "desk", nil), "m ", []string{"m old"})
 	})
 }
 
 func TestReusedJIDBeforeDirectorySync(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		_, carol := grantRights(t, a, c)
 		m.Cut(a, c)
@@ -128,7 +129,7 @@ func TestReusedJIDBeforeDirectorySync(t *testing.T) {
 }
 
 func TestReusedJIDOnAThirdCluster(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		a.CreateUsers("u0")
 		_, carol := grantRights(t, a, c)
@@ -149,7 +150,7 @@ func TestReusedJIDOnAThirdCluster(t *testing.T) {
 }
 
 func TestReusedJIDOfASender(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		alice, carol := a.Login("alice", "desk", nil), c.Login("carol", "desk", nil)
 		m.Cut(a, c)
@@ -185,27 +186,27 @@ func TestReusedJIDOfASender(t *testing.T) {
 }
 
 // loseAccount removes alice as a restore does: without a journal row for the peer c.
-func loseAccount(a *simnode.Cluster) {
+func loseAccount(a *nodetest.Cluster) {
 	peer, _ := peeringOf(a.AnyReady()).PeerByName("c")
 	a.Must(peers.RemoveEntry(peer.ID), user.EraseEntry(mover), peers.AddEntry(peers.Peer(controlOf(a), peer.ID), "a", nil))
 }
 
 func TestReconcileCancelsSubscriptionsWithLostAccounts(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		grantRights(t, a, c)
 		loseAccount(a)
 		m.Settle(a, c)
 		peer, _ := peeringOf(c.AnyReady()).PeerByName("a")
 		c.Until("the rosters are compared", trafficWait, func() bool {
-			return simnode.FeatureOf[*move.Feature](c.AnyReady()).Reconcile(t.Context(), peer.ID) == nil
+			return nodetest.FeatureOf[*move.Feature](c.AnyReady()).Reconcile(t.Context(), peer.ID) == nil
 		})
 		awaitRoster(c, "carol", mover+" none")
 	})
 }
 
 func TestReusedJIDKeepsAuthorsAndOrder(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		a.CreateUsers("anne")
 		awaitIdentity(c, a, "anne@sim.test")
@@ -221,7 +222,7 @@ func TestReusedJIDKeepsAuthorsAndOrder(t *testing.T) {
 		m.Heal(a, c)
 		for _, body := range want {
 			chatTo(next, "carol", body)
-			simnode.FeatureOf[*remote.Feature](a.AnyReady()).Resume(carol.User)
+			nodetest.FeatureOf[*remote.Feature](a.AnyReady()).Resume(carol.User)
 			time.Sleep(300 * time.Millisecond)
 		}
 		expectOnce(t, carol, "next", want)
@@ -237,7 +238,7 @@ func TestReusedJIDKeepsAuthorsAndOrder(t *testing.T) {
 }
 
 func TestReusedJIDLeavesThePeersRooms(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, _, c := meshOfThree(m, 1, 1)
 		carol := c.Login("carol", "desk", nil)
 		createRoom(carol, privateRoom)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/internal/jid"
 )
 
@@ -14,14 +14,14 @@ import (
 func TestPeerRoomDropsDepartedOccupant(t *testing.T) {
 	for _, kill := range []string{"before", "after"} {
 		t.Run("node failure "+kill, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b := m.Add("a", 3), m.Add("b", 1)
 				a.CreateUsers("alice")
 				b.CreateUsers("bob")
 				m.Peer(a, b)
 				a.Until("all nodes vote", trafficWait, func() bool { return strings.Count(a.Describe(), "voters [1 2 3]") == 6 })
 				const own, onB = "hall@conference.sim.test", "hall@conference-b.sim.test"
-				home := func() *simnode.Host {
+				home := func() *nodetest.Host {
 					id, _ := a.AnyReady().Node().Router().ServiceHome(jid.MustParse(onB))
 					return a.Hosts()[id-1]
 				}
@@ -52,13 +52,13 @@ func TestPeerRoomDropsDepartedOccupant(t *testing.T) {
 
 // The users' clusters have the wall, and the room's cluster cannot copy it, as in an older release.
 func TestWallsApplyInPeerRooms(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
-		for _, cluster := range []*simnode.Cluster{a, b, c} {
+		for _, cluster := range []*nodetest.Cluster{a, b, c} {
 			peeringOf(cluster.AnyReady()).Handle("walls.pull", nil)
 		}
 		time.Sleep(time.Minute) // for the pending pulls to end
-		for _, cluster := range []*simnode.Cluster{a, b} {
+		for _, cluster := range []*nodetest.Cluster{a, b} {
 			cluster.MustDo("wall.add-members", map[string]any{"group": "x", "users": []string{"alice@sim.test"}}, nil)
 			cluster.MustDo("wall.add-members", map[string]any{"group": "y", "users": []string{"bob@sim.test"}}, nil)
 			cluster.MustDo("wall.set", map[string]any{"name": "w", "side_a": []string{"group:x"}, "side_b": []string{"group:y", "domain:c.example"}}, nil)

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	callmanager "muster/feature/identity/cucm/state"
 	"muster/feature/identity/scheme"
 	schemes "muster/feature/identity/scheme/state"
@@ -17,17 +17,17 @@ import (
 )
 
 // fromCUCM records users as synchronized from CUCM, with their directory URIs.
-func fromCUCM(c *simnode.Cluster, uris map[string]string) {
+func fromCUCM(c *nodetest.Cluster, uris map[string]string) {
 	var names []string
 	said := map[string]callmanager.Person{}
 	for id, uri := range uris {
-		name := simnode.User(id).String()
+		name := nodetest.User(id).String()
 		names, said[name] = append(names, name), callmanager.Person{UUID: id, UserID: id, URI: uri}
 	}
 	c.Must(callmanager.PeopleEntry(names, said))
 }
 
-func awaitScheme(c *simnode.Cluster) (s scheme.Status) {
+func awaitScheme(c *nodetest.Cluster) (s scheme.Status) {
 	c.Until("the scheme change has ended", trafficWait, func() bool {
 		return c.Do("scheme.status", nil, &s) == nil && s.Remaining == 0 && len(user.PendingRenames(controlOf(c))) == 0
 	})
@@ -35,7 +35,7 @@ func awaitScheme(c *simnode.Cluster) (s scheme.Status) {
 }
 
 func TestSchemeChange(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		c := m.Add("a", 3)
 		uris := map[string]string{"ann": "Ann.Lee@corp.test", "chain": "ann@sim.test", "same": "same@sim.test", "none": "",
 			"twin1": "twin@corp.test", "twin2": "twin@corp.test", "taken": "local@sim.test", "swap1": "swap2@sim.test", "swap2": "swap1@sim.test"}
@@ -88,7 +88,7 @@ func TestSchemeChange(t *testing.T) {
 
 // Two clusters change their scheme while they cannot reach each other. The third keeps the old one for now.
 func TestMeshChangesItsScheme(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		fromCUCM(a, map[string]string{"alice": "alice.a@corp.test"})
 		fromCUCM(b, map[string]string{"bob": "bob.b@corp.test"})
@@ -106,7 +106,7 @@ func TestMeshChangesItsScheme(t *testing.T) {
 		m.Cut(a, b)
 		m.Cut(a, c)
 		chatTo(carol, "alice", "queued")
-		for _, x := range []*simnode.Cluster{a, b} {
+		for _, x := range []*nodetest.Cluster{a, b} {
 			x.MustDo("scheme.change", scheme.ChangeRequest{Scheme: user.SchemeDirectoryURI}, nil)
 			awaitScheme(x)
 		}
@@ -114,14 +114,14 @@ func TestMeshChangesItsScheme(t *testing.T) {
 		a.StartAll()
 		m.Heal(a, b)
 		m.Heal(a, c)
-		for x, want := range map[*simnode.Cluster][2]string{a: {"alice.a@corp.test", "bob.b@corp.test both, carol@sim.test both"},
+		for x, want := range map[*nodetest.Cluster][2]string{a: {"alice.a@corp.test", "bob.b@corp.test both, carol@sim.test both"},
 			b: {"bob.b@corp.test", "alice.a@corp.test both"}, c: {"carol", "alice.a@corp.test both"}} {
 			x.Until(want[0]+" has "+want[1], trafficWait, func() bool { return rosterOf(x, want[0]) == want[1] })
 		}
 		m.Settle(a, b, c)
 		alice, bob = a.Login("alice.a@corp.test", "desk", nil), b.Login("bob.b@corp.test", "desk", nil)
 		alice.Expect("queued")
-		for _, contact := range []*simnode.Client{bob, carol} {
+		for _, contact := range []*nodetest.Client{bob, carol} {
 			showAndSee(a, alice, contact, "renamed")
 			showAndSee(a, contact, alice, "hello")
 		}

@@ -13,7 +13,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	roster "muster/feature/contacts/roster/state"
 	"muster/feature/filetransfer/files"
 	message "muster/feature/messaging/message/state"
@@ -33,7 +33,7 @@ import (
 const trafficWait = 3 * time.Minute // virtual
 
 // meshOfThree peers the clusters a, b and c, with the users alice, bob and carol. c has a second IM domain, with dave.
-func meshOfThree(m *simnode.Mesh, nodesA, nodesB int) (a, b, c *simnode.Cluster) {
+func meshOfThree(m *nodetest.Mesh, nodesA, nodesB int) (a, b, c *nodetest.Cluster) {
 	a, b, c = m.Add("a", nodesA), m.Add("b", nodesB), m.Add("c", 1, "c.example")
 	a.CreateUsers("alice")
 	b.CreateUsers("bob")
@@ -43,14 +43,14 @@ func meshOfThree(m *simnode.Mesh, nodesA, nodesB int) (a, b, c *simnode.Cluster)
 	return a, b, c
 }
 
-func chatTo(from *simnode.Client, to, body string) {
-	from.Send("<message type='chat' to='" + simnode.User(to).String() + "'><body>" + body + "</body></message>")
+func chatTo(from *nodetest.Client, to, body string) {
+	from.Send("<message type='chat' to='" + nodetest.User(to).String() + "'><body>" + body + "</body></message>")
 }
 
 var bodyPattern = regexp.MustCompile(`<body>([^<]*)</body>`)
 
 // bodiesOf returns the texts that begin with a prefix, as they arrived.
-func bodiesOf(cl *simnode.Client, prefix string) (all []string) {
+func bodiesOf(cl *nodetest.Client, prefix string) (all []string) {
 	for _, xml := range cl.Received("<body>" + prefix) {
 		all = append(all, bodyPattern.FindStringSubmatch(xml)[1])
 	}
@@ -58,7 +58,7 @@ func bodiesOf(cl *simnode.Client, prefix string) (all []string) {
 }
 
 // askIQ sends a request and returns its answer.
-func askIQ(cl *simnode.Client, typ, to, payload string) string {
+func askIQ(cl *nodetest.Client, typ, to, payload string) string {
 	id := fmt.Sprint("q", len(cl.Received()))
 	if to != "" {
 		to = " to='" + to + "'"
@@ -77,8 +77,8 @@ func mustContain(t *testing.T, what, got string, parts ...string) {
 }
 
 // subscribeBoth makes two users mutual contacts by hand.
-func subscribeBoth(x, y *simnode.Client) {
-	for _, pair := range [][2]*simnode.Client{{x, y}, {y, x}} {
+func subscribeBoth(x, y *nodetest.Client) {
+	for _, pair := range [][2]*nodetest.Client{{x, y}, {y, x}} {
 		from, to := pair[0], pair[1]
 		from.Send("<presence type='subscribe' to='" + to.User.String() + "'/>")
 		to.Expect(`type="subscribe"`, from.User.String())
@@ -87,23 +87,23 @@ func subscribeBoth(x, y *simnode.Client) {
 	}
 }
 
-func showAndSee(c *simnode.Cluster, subject, watcher *simnode.Client, status string) {
+func showAndSee(c *nodetest.Cluster, subject, watcher *nodetest.Client, status string) {
 	subject.Send("<presence><status>" + status + "</status></presence>")
 	seesStatus(c, watcher, subject, status)
 }
 
-func seesStatus(c *simnode.Cluster, watcher, subject *simnode.Client, status string) {
+func seesStatus(c *nodetest.Cluster, watcher, subject *nodetest.Client, status string) {
 	c.Until(fmt.Sprintf("%s sees %s as %q", watcher.Name(), subject.Name(), status), trafficWait, func() bool { return watcher.Sees(subject) == status })
 }
 
-func joinRoom(cl *simnode.Client, room string) string {
+func joinRoom(cl *nodetest.Client, room string) string {
 	cl.Forget()
 	cl.Send("<presence to='" + room + "/" + cl.User.Local + "'><x xmlns='http://jabber.org/protocol/muc'/></presence>")
 	return cl.Expect("<presence", `from="`+room+"/"+cl.User.Local+`"`)
 }
 
 // createRoom creates a persistent room with more configuration fields that are on.
-func createRoom(owner *simnode.Client, room string, on ...string) {
+func createRoom(owner *nodetest.Client, room string, on ...string) {
 	joinRoom(owner, room)
 	form := "<field var='FORM_TYPE'><value>http://jabber.org/protocol/muc#roomconfig</value></field>"
 	for _, name := range append(on, "persistentroom", "publicroom") {
@@ -112,12 +112,12 @@ func createRoom(owner *simnode.Client, room string, on ...string) {
 	askIQ(owner, "set", room, "<query xmlns='http://jabber.org/protocol/muc#owner'><x xmlns='jabber:x:data' type='submit'>"+form+"</x></query>")
 }
 
-func sayIn(cl *simnode.Client, room, body string) {
+func sayIn(cl *nodetest.Client, room, body string) {
 	cl.Send("<message type='groupchat' to='" + room + "'><body>" + body + "</body></message>")
 }
 
 func TestPeerUsersNoticeNothing(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		alice, bob, dave := a.Login("alice", "desk", nil), b.Login("bob", "desk", nil), c.Login("dave@c.example", "desk", nil)
 
@@ -141,10 +141,10 @@ func TestPeerUsersNoticeNothing(t *testing.T) {
 		if roll.People[0].State != composed.InAMeeting {
 			t.Errorf("presence.list: %+v", roll)
 		}
-		service := simnode.FeatureOf[*pws.Feature](a.AnyReady())
+		service := nodetest.FeatureOf[*pws.Feature](a.AnyReady())
 		for watcher, want := range map[string]string{"alice": pwsapi.Busy, "stranger": pwsapi.Unknown} {
-			service.Await(t.Context(), simnode.User(watcher), []jid.JID{bob.User})
-			if got := service.Presence(simnode.User(watcher), bob.User).Basic; got != want {
+			service.Await(t.Context(), nodetest.User(watcher), []jid.JID{bob.User})
+			if got := service.Presence(nodetest.User(watcher), bob.User).Basic; got != want {
 				t.Errorf("Presence Web Service for %s: %s, want %s", watcher, got, want)
 			}
 		}
@@ -163,7 +163,7 @@ func TestPeerUsersNoticeNothing(t *testing.T) {
 		time.Sleep(time.Second)
 		carol := c.Login("carol", "desk", nil)
 		carol.Expect("while you were out", "<delay")
-		for _, cl := range []*simnode.Client{alice, bob} {
+		for _, cl := range []*nodetest.Client{alice, bob} {
 			askIQ(cl, "set", "", "<query xmlns='urn:xmpp:mam:2'/>")
 			cl.Expect("<result", "<body>hello</body>")
 		}
@@ -209,12 +209,12 @@ func TestPeerUsersNoticeNothing(t *testing.T) {
 		}
 
 		// Both clusters record a message.
-		for _, cluster := range []*simnode.Cluster{a, b} {
+		for _, cluster := range []*nodetest.Cluster{a, b} {
 			cluster.Must(config.SetEntry("compliance.enabled", "true", 0))
 		}
 		chatTo(alice, "bob", "on the record")
 		bob.Expect("on the record")
-		for _, cluster := range []*simnode.Cluster{a, b} {
+		for _, cluster := range []*nodetest.Cluster{a, b} {
 			if n := recordsWith(cluster, "on the record"); n != 1 {
 				t.Errorf("%d compliance records on %s", n, cluster.Name())
 			}
@@ -225,7 +225,7 @@ func TestPeerUsersNoticeNothing(t *testing.T) {
 	})
 }
 
-func recordsWith(c *simnode.Cluster, text string) (n int) {
+func recordsWith(c *nodetest.Cluster, text string) (n int) {
 	for _, r := range compliance.Search(c.AnyReady().Node().Router().Messages(), compliance.Query{Max: 100}, 100).Records {
 		if bytes.Contains(r.XML, []byte(text)) {
 			n++
@@ -235,7 +235,7 @@ func recordsWith(c *simnode.Cluster, text string) (n int) {
 }
 
 func TestPeerRoomsAndFiles(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		alice, bob, carol := a.Login("alice", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)
 		const own, onA = "team@conference.sim.test", "team@conference-a.sim.test"
@@ -253,7 +253,7 @@ func TestPeerRoomsAndFiles(t *testing.T) {
 		bob.Expect(`from="`+onA+`"`, "<invite")
 		mustContain(t, "join", joinRoom(bob, onA), `code="110"`)
 		bob.Expect(`from="`+onA+`/alice"`, "said on a", `by="`+onA+`"`)
-		for to, want := range map[*simnode.Client]string{alice: own, carol: onA} {
+		for to, want := range map[*nodetest.Client]string{alice: own, carol: onA} {
 			bob.Send("<message to='" + to.User.String() + "'><body>see " + onA + "</body><x xmlns='jabber:x:conference' jid='" + onA + "'/></message>")
 			to.Expect(`jid="`+want+`"`, "<body>see "+onA)
 		}
@@ -269,7 +269,7 @@ func TestPeerRoomsAndFiles(t *testing.T) {
 
 		// A link works on every cluster.
 		content := bytes.Repeat([]byte("0123456789"), 150_000)
-		store := simnode.FeatureOf[*files.Feature](a.AnyReady())
+		store := nodetest.FeatureOf[*files.Feature](a.AnyReady())
 		a.Must(config.SetEntry("files.address", "https://files.sim.test", 0))
 		if err := store.Begin(); err != nil {
 			t.Fatal(err)
@@ -283,7 +283,7 @@ func TestPeerRoomsAndFiles(t *testing.T) {
 		if err := store.Receive(t.Context(), put[1], "a.txt", put[2], int64(len(content)), bytes.NewReader(content)); err != nil {
 			t.Fatal(err)
 		}
-		elsewhere := simnode.FeatureOf[*files.Feature](b.AnyReady())
+		elsewhere := nodetest.FeatureOf[*files.Feature](b.AnyReady())
 		file, err := elsewhere.Find(t.Context(), put[1])
 		if err != nil {
 			t.Fatal(err)
@@ -299,7 +299,7 @@ func TestPeerRoomsAndFiles(t *testing.T) {
 }
 
 func TestPeerLinkIsCut(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		alice, bob, carol := a.Login("alice", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)
 		subscribeBoth(alice, bob)
@@ -307,7 +307,7 @@ func TestPeerLinkIsCut(t *testing.T) {
 		showAndSee(a, alice, bob, "before")
 		createRoom(alice, "hall@conference.sim.test")
 		joinRoom(bob, "hall@conference-a.sim.test")
-		views := simnode.FeatureOf[*composed.Feature](a.AnyReady())
+		views := nodetest.FeatureOf[*composed.Feature](a.AnyReady())
 		viewIs := func(want composed.State) {
 			a.Until("the composed presence is "+string(want), trafficWait, func() bool { return composed.StateShown(views.Concealed(bob.User, alice.User)) == want })
 		}
@@ -354,7 +354,7 @@ func TestPeerLinkIsCut(t *testing.T) {
 
 // Acknowledgements are lost, so everything is sent again after the client has confirmed it and no archive has it.
 func TestPeerRepeatsAreDiscarded(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 1)
 		a.CreateUsers("alice")
 		b.CreateUsers("bob")
@@ -385,17 +385,17 @@ func TestPeerRepeatsAreDiscarded(t *testing.T) {
 }
 
 func TestPeerNodesAreKilled(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 3), m.Add("b", 3)
 		a.CreateUsers("alice")
 		b.CreateUsers("bob")
 		m.Peer(a, b)
-		for _, c := range []*simnode.Cluster{a, b} {
+		for _, c := range []*nodetest.Cluster{a, b} {
 			c.Until("all nodes vote", trafficWait, func() bool { return strings.Count(c.Describe(), "voters [1 2 3]") == 6 })
 		}
 		const own, onB = "hall@conference.sim.test", "hall@conference-b.sim.test"
 		// The nodes that die have the queue and the presence state for bob, and the room.
-		hostOf := func(c *simnode.Cluster, j string) (victim, survivor *simnode.Host) {
+		hostOf := func(c *nodetest.Cluster, j string) (victim, survivor *nodetest.Host) {
 			id, _ := c.AnyReady().Node().Router().ServiceHome(jid.MustParse(j))
 			return c.Hosts()[id-1], c.Hosts()[id%3]
 		}
@@ -412,7 +412,7 @@ func TestPeerNodesAreKilled(t *testing.T) {
 		joinRoom(alice, onB)
 		time.Sleep(time.Second)
 		var sent []string
-		for round, victim := range []*simnode.Host{sending, receiving, hosting} {
+		for round, victim := range []*nodetest.Host{sending, receiving, hosting} {
 			for i := range 40 {
 				sent = append(sent, fmt.Sprintf("n%d.%d", round, i))
 				chatTo(alice, "bob", sent[len(sent)-1])
@@ -456,7 +456,7 @@ func TestPeerNodesAreKilled(t *testing.T) {
 }
 
 // sendAs opens a stream like a node of the cluster, sends one queued stanza and returns the outcome with its reason.
-func sendAs(t *testing.T, from *simnode.Cluster, to, xml string) string {
+func sendAs(t *testing.T, from *nodetest.Cluster, to, xml string) string {
 	t.Helper()
 	f := peeringOf(from.AnyReady())
 	peer, _ := f.PeerByName(to)
@@ -482,7 +482,7 @@ func sendAs(t *testing.T, from *simnode.Cluster, to, xml string) string {
 }
 
 func TestPeerSpeaksOnlyForItsOwn(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		alice, bob, carol := a.Login("alice", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)
 		for _, row := range []struct{ from, to, want string }{
@@ -538,8 +538,8 @@ var peerUsersFlag = flag.Int("peer-users", 60, "users per cluster in TestPeerPre
 // Everybody is online and has contacts on the other cluster when the link fails and returns.
 func TestPeerPresenceAtScale(t *testing.T) {
 	const contacts = 4
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
-		n, clusters := *peerUsersFlag, []*simnode.Cluster{m.Add("a", 1), m.Add("b", 1)}
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
+		n, clusters := *peerUsersFlag, []*nodetest.Cluster{m.Add("a", 1), m.Add("b", 1)}
 		name := func(side, i int) string { return fmt.Sprint(clusters[side].Name(), i%n) }
 		for side, c := range clusters {
 			var names []string
@@ -551,14 +551,14 @@ func TestPeerPresenceAtScale(t *testing.T) {
 		m.Peer(clusters...)
 		var requests []*log.Entry
 		for i := range n * contacts { // users of a watch users of b
-			watcher, subject := simnode.User(name(0, i/contacts)), simnode.User(name(1, i/contacts+i%contacts))
+			watcher, subject := nodetest.User(name(0, i/contacts)), nodetest.User(name(1, i/contacts+i%contacts))
 			requests = append(requests, roster.SubscriptionEntry(roster.Request{From: watcher, To: subject, Type: roster.Subscribe}))
 		}
 		for chunk := range slices.Chunk(requests, 500) {
 			clusters[0].Must(chunk...)
 		}
 		clusters[1].Must(config.SetEntry("presence.auto_approve", "true", 0))
-		var clients [2][]*simnode.Client
+		var clients [2][]*nodetest.Client
 		for _, side := range []int{1, 0} { // the pending requests are repeated at login
 			for i := range n {
 				cl := clusters[side].Login(name(side, i), "desk", nil)
@@ -589,7 +589,7 @@ func TestPeerPresenceAtScale(t *testing.T) {
 		m.Heal(clusters[0], clusters[1])
 		allSee("here")
 		for _, cl := range slices.Concat(clients[:]...) {
-			if cl.Session() == nil {
+			if !cl.Online() {
 				t.Fatalf("%s was disconnected", cl.Name())
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/feature/compliance/walls"
 	blocking "muster/feature/contacts/blocking/state"
 	directory "muster/feature/identity/groups/state"
@@ -18,24 +18,24 @@ import (
 	"muster/fsm/user"
 )
 
-func buildWall(c *simnode.Cluster, x, y string) {
+func buildWall(c *nodetest.Cluster, x, y string) {
 	c.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{x}}, nil)
 	c.MustDo("wall.add-members", walls.Membership{Group: "y", Users: []string{y}}, nil)
 	c.MustDo("wall.set", walls.WallInput{Name: "deal", SideA: []string{"group:x"}, SideB: []string{"group:y"}}, nil)
 }
 
-func awaitWall(x, y string, want bool, clusters ...*simnode.Cluster) {
+func awaitWall(x, y string, want bool, clusters ...*nodetest.Cluster) {
 	for _, c := range clusters {
 		c.Until(fmt.Sprintf("%s separates %s and %s: %t", c.Name(), x, y, want), trafficWait, func() bool {
 			ready := c.Ready()
-			return len(ready) > 0 && !slices.ContainsFunc(ready, func(h *simnode.Host) bool {
-				return h.Node().Router().Separated(simnode.User(x), simnode.User(y)) != want
+			return len(ready) > 0 && !slices.ContainsFunc(ready, func(h *nodetest.Host) bool {
+				return h.Node().Router().Separated(nodetest.User(x), nodetest.User(y)) != want
 			})
 		})
 	}
 }
 
-func awaitPeerWall(c *simnode.Cluster, link string) {
+func awaitPeerWall(c *nodetest.Cluster, link string) {
 	c.Until("the wall of a is listed as "+link, trafficWait, func() bool {
 		var list walls.WallList
 		c.MustDo("wall.list", nil, &list)
@@ -44,7 +44,7 @@ func awaitPeerWall(c *simnode.Cluster, link string) {
 }
 
 func TestWallsApplyAcrossTheMesh(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		buildWall(a, "bob@sim.test", "carol@sim.test")
 		awaitWall("bob", "carol", true, a, b, c)
@@ -78,14 +78,14 @@ func TestWallsApplyAcrossTheMesh(t *testing.T) {
 		b.MustDo("wall.delete", walls.WallName{Name: "deal", Peer: "a"}, nil)
 		a.MustDo("wall.delete", walls.WallName{Name: "deal"}, nil)
 		awaitWall("alice", "carol", false, a, b, c)
-		for _, one := range []*simnode.Cluster{b, c} {
+		for _, one := range []*nodetest.Cluster{b, c} {
 			one.Until("the members are deleted", trafficWait, func() bool { return len(fsm.Keys(controlOf(one), blocking.PeerWallMembers, nil)) == 0 })
 		}
 	})
 }
 
 func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		bob, dave := b.Login("bob", "desk", nil), c.Login("dave@c.example", "desk", nil)
 		subscribeBoth(bob, dave)
@@ -114,13 +114,13 @@ func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
 }
 
 // deleteBob deletes bob on his cluster, and returns his alias.
-func deleteBob(c *simnode.Cluster) string {
+func deleteBob(c *nodetest.Cluster) string {
 	c.Must(user.DeleteEntry(controlOf(c), "bob@sim.test"))
 	return user.DeletedWith(controlOf(c), "bob@sim.test")[0].Alias
 }
 
 // awaitJournal waits until the peers have applied a cluster's renames, deletions and restores.
-func awaitJournal(from *simnode.Cluster, clusters ...*simnode.Cluster) {
+func awaitJournal(from *nodetest.Cluster, clusters ...*nodetest.Cluster) {
 	for _, c := range clusters {
 		peer, _ := peeringOf(from.AnyReady()).PeerByName(c.Name())
 		from.Until(c.Name()+" has applied the journal", trafficWait, func() bool { return !peers.Confirmable(controlOf(from), peer.ID, math.MaxUint64) })
@@ -128,7 +128,7 @@ func awaitJournal(from *simnode.Cluster, clusters ...*simnode.Cluster) {
 }
 
 // wallOffNextHolder gives bob's JID to a new account on cluster a, and separates that from carol.
-func wallOffNextHolder(a, home *simnode.Cluster) {
+func wallOffNextHolder(a, home *nodetest.Cluster) {
 	awaitJournal(home, a)
 	a.Must(user.CreateEntry(user.User{Name: "bob@sim.test", IM: true}))
 	awaitIdentity(home, a, "bob@sim.test")
@@ -138,7 +138,7 @@ func wallOffNextHolder(a, home *simnode.Cluster) {
 func TestRestoredUserIsNotBehindTheNextHoldersWall(t *testing.T) {
 	for name, late := range map[string]bool{"in order": false, "the third cluster learns of the deletion last": true} {
 		t.Run(name, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b, c := meshOfThree(m, 1, 1)
 				if late {
 					m.Cut(b, c)
@@ -160,7 +160,7 @@ func TestRestoredUserIsNotBehindTheNextHoldersWall(t *testing.T) {
 
 // Cluster c restores bob with an outdated copy of the wall, in which his JID has meanwhile passed to the next holder.
 func TestRestoredUserLeavesAWallAtThePeersNextReport(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		buildWall(a, "bob@sim.test", "carol@sim.test")
 		awaitWall("bob", "carol", true, a, b, c)
@@ -193,7 +193,7 @@ func TestRestoredUserStaysBehindAnUnreachablePeersWall(t *testing.T) {
 		"cut-b delete reuse add wall",
 	} {
 		t.Run(steps, func(t *testing.T) {
-			inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 				a, b, c := meshOfThree(m, 1, 1)
 				add := func() {
 					a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
@@ -243,7 +243,7 @@ func TestRestoredUserStaysBehindAnUnreachablePeersWall(t *testing.T) {
 }
 
 func TestRestoredUserStaysBehindAWallBesideADuplicate(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		buildWall(a, "bob@sim.test", "carol@sim.test")
 		awaitWall("bob", "carol", true, a, b, c)
@@ -260,7 +260,7 @@ func TestRestoredUserStaysBehindAWallBesideADuplicate(t *testing.T) {
 
 // Cluster a shelves the restored user's memberships, because it has an account with the new JID.
 func TestRestoredUserStaysBehindAWallAsADuplicate(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		a.MustDo("wall.add-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
 		alias := deleteBob(b)

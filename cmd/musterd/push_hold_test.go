@@ -5,12 +5,12 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/config"
 )
 
 // wantNotifications checks a gateway's notifications of the next minute.
-func wantNotifications(t *testing.T, gateway *simnode.Client, want ...string) {
+func wantNotifications(t *testing.T, gateway *nodetest.Client, want ...string) {
 	t.Helper()
 	time.Sleep(time.Minute)
 	if got := gateway.Received("<notification"); len(got) != len(want) || len(got) > 0 && !strings.Contains(got[0], want[0]) {
@@ -21,13 +21,13 @@ func wantNotifications(t *testing.T, gateway *simnode.Client, want ...string) {
 
 // TestHeldPushOfPeerRoom reads one message at the desk, and loses the home node while the next is held.
 func TestHeldPushOfPeerRoom(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 3)
 		a.CreateUsers("host")
 		b.CreateUsers("guest", "gateway")
 		m.Peer(a, b)
 		time.Sleep(2 * time.Second) // the first resynchronization
-		home, _ := b.AnyReady().Node().Router().HomeOf(simnode.User("guest"))
+		home, _ := b.AnyReady().Node().Router().HomeOf(nodetest.User("guest"))
 		failing, surviving := b.Hosts()[home.Node-1], b.Hosts()[home.Node%3]
 		p := parity{t, a, b, a.Login("host", "desk", nil), b.Login("guest", "phone", surviving), "team@conference.sim.test", "team@conference-a.sim.test"}
 		p.meet()
@@ -50,7 +50,7 @@ func TestHeldPushOfPeerRoom(t *testing.T) {
 }
 
 func TestHeldPushSurvivesRestart(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		c := m.Add("a", 1)
 		c.CreateUsers("alice", "bob", "gateway")
 		c.Must(config.SetEntry("push.tell_text", "true", 0))

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/cluster"
 	"muster/monitor"
 )
@@ -26,7 +26,7 @@ const (
 func (s *stage) elected() bool {
 	control, messages := false, false
 	for _, h := range s.Running() {
-		if n := h.Node(); n != nil && !slices.Contains(s.Site(simnode.WitnessSite), h) {
+		if n := h.Node(); n != nil && !slices.Contains(s.Site(nodetest.WitnessSite), h) {
 			control, messages = control || n.Group().IsLeader(), messages || n.Messages().IsLeader()
 		}
 	}
@@ -34,10 +34,10 @@ func (s *stage) elected() bool {
 }
 
 // addProbes creates one user on each node that serves clients.
-func (s *stage) addProbes() (probes []*simnode.Client) {
+func (s *stage) addProbes() (probes []*nodetest.Client) {
 	for _, n := range cluster.Serving(cluster.Nodes(s.Leader().Node().State())) {
 		s.AddUsers("probe-" + n.Name)
-		s.Must(cluster.AssignEntry([]string{simnode.User("probe-" + n.Name).String()}, n.ID))
+		s.Must(cluster.AssignEntry([]string{nodetest.User("probe-" + n.Name).String()}, n.ID))
 		probes = append(probes, s.NewClient("probe-"+n.Name, "probe"))
 	}
 	return probes
@@ -58,14 +58,14 @@ func (s *stage) tolerance() monitor.Tolerance {
 
 // survive kills the hosts together and demands that every probe's message reaches the next probe within failoverLimit.
 // Then it starts them again and waits until all users are back on their home nodes.
-func (s *stage) survive(probes []*simnode.Client, lost ...*simnode.Host) {
+func (s *stage) survive(probes []*nodetest.Client, lost ...*nodetest.Host) {
 	s.t.Helper()
 	var names []string
 	for _, h := range lost {
 		names = append(names, h.Name)
 	}
 	hosts := s.Hosts()
-	survivor := hosts[slices.IndexFunc(hosts, func(h *simnode.Host) bool { return !slices.Contains(lost, h) })]
+	survivor := hosts[slices.IndexFunc(hosts, func(h *nodetest.Host) bool { return !slices.Contains(lost, h) })]
 	for _, p := range probes {
 		p.Disconnect(true)
 		if err := p.Connect(survivor); err != nil {
@@ -132,8 +132,8 @@ func TestSiteLossWithWitness(t *testing.T) {
 			sites := strings.Fields(topology)
 			performAt(t, len(sites), sites, func(s *stage) {
 				s.set("ha.fallback_delay", "0s")
-				probes, witness := s.addProbes(), s.Site(simnode.WitnessSite)[0]
-				for _, site := range []string{"east", "west", simnode.WitnessSite} {
+				probes, witness := s.addProbes(), s.Site(nodetest.WitnessSite)[0]
+				for _, site := range []string{"east", "west", nodetest.WitnessSite} {
 					s.Until("every site may fail", time.Minute, func() bool {
 						sites := s.tolerance().Sites
 						return len(sites) == 3 && !slices.ContainsFunc(sites, func(st monitor.SiteTolerance) bool { return !st.Survives })
@@ -153,7 +153,7 @@ func TestSiteLossWithWitness(t *testing.T) {
 // Only the witness can win the election; it must pass on both the log and the leadership.
 func TestWitnessHoldsTheOnlyCopy(t *testing.T) {
 	t.Parallel()
-	performAt(t, 3, []string{"east", "west", simnode.WitnessSite}, func(s *stage) {
+	performAt(t, 3, []string{"east", "west", nodetest.WitnessSite}, func(s *stage) {
 		s.Until("three voters", time.Minute, func() bool { return s.tolerance().Nodes == 1 })
 		s.Play([]string{"isolate n2", "wait 5s"})
 		s.set("ha.fallback_rate", "77")

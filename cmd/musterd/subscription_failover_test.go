@@ -5,16 +5,16 @@ import (
 	"testing"
 	"time"
 
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	roster "muster/feature/contacts/roster/state"
 )
 
 // followerUser creates a user whose home node does not lead the control log.
-func followerUser(t *testing.T, c *simnode.Cluster) (string, *simnode.Host) {
+func followerUser(t *testing.T, c *nodetest.Cluster) (string, *nodetest.Host) {
 	t.Helper()
 	for _, name := range numbered("user", 10) {
 		c.CreateUsers(name)
-		home, _ := c.Leader().Node().Router().HomeOf(simnode.User(name))
+		home, _ := c.Leader().Node().Router().HomeOf(nodetest.User(name))
 		for _, h := range c.Hosts() {
 			if h != c.Leader() && h.Node().Router().Node() == home.Node {
 				return name, h
@@ -26,7 +26,7 @@ func followerUser(t *testing.T, c *simnode.Cluster) (string, *simnode.Host) {
 }
 
 // commitUnnoticed has a client's stanza change its roster, while its home node receives nothing.
-func commitUnnoticed(c *simnode.Cluster, home *simnode.Host, cl *simnode.Client, xml string) {
+func commitUnnoticed(c *nodetest.Cluster, home *nodetest.Host, cl *nodetest.Client, xml string) {
 	control := c.Leader().Node().State()
 	before := roster.Version(control, cl.User)
 	for _, h := range c.Hosts() {
@@ -38,12 +38,12 @@ func commitUnnoticed(c *simnode.Cluster, home *simnode.Host, cl *simnode.Client,
 	c.Until("the entry is committed", trafficWait, func() bool { return roster.Version(control, cl.User) > before })
 }
 
-func subscriptionTo(cl *simnode.Client, typ, status string) string {
+func subscriptionTo(cl *nodetest.Client, typ, status string) string {
 	return "<presence type='" + typ + "' to='" + cl.User.String() + "'><status>" + status + "</status></presence>"
 }
 
 // expectSubscriptions checks that a client gets one stanza of each type, and that none is left to be sent.
-func expectSubscriptions(t *testing.T, from *simnode.Cluster, cl *simnode.Client, types ...string) {
+func expectSubscriptions(t *testing.T, from *nodetest.Cluster, cl *nodetest.Client, types ...string) {
 	t.Helper()
 	for _, typ := range types {
 		cl.Expect(`type="` + typ + `"`)
@@ -64,13 +64,13 @@ func TestSubscriptionOutlivesItsProposer(t *testing.T) {
 	for _, where := range []string{"local", "peer"} {
 		for _, action := range []string{"subscribe", "subscribed", "remove"} {
 			t.Run(where+"/"+action, func(t *testing.T) {
-				inMesh(t, func(t *testing.T, m *simnode.Mesh) { testProposerDies(t, m, where == "peer", action) })
+				inMesh(t, func(t *testing.T, m *nodetest.Mesh) { testProposerDies(t, m, where == "peer", action) })
 			})
 		}
 	}
 }
 
-func testProposerDies(t *testing.T, m *simnode.Mesh, onPeer bool, action string) {
+func testProposerDies(t *testing.T, m *nodetest.Mesh, onPeer bool, action string) {
 	a := m.Add("a", 3)
 	name, home := followerUser(t, a)
 	b := a
@@ -85,7 +85,7 @@ func testProposerDies(t *testing.T, m *simnode.Mesh, onPeer bool, action string)
 	phone := a.Login(name, "phone", a.Leader())
 	time.Sleep(3 * time.Second) // the first resynchronization
 
-	exchange := func(from, to *simnode.Client, typ string) {
+	exchange := func(from, to *nodetest.Client, typ string) {
 		from.Send(subscriptionTo(to, typ, "setup"))
 		to.Expect(`type="` + typ + `"`)
 	}
@@ -122,7 +122,7 @@ func testProposerDies(t *testing.T, m *simnode.Mesh, onPeer bool, action string)
 
 // The proposal times out, and the retries find no quorum.
 func TestSubscriptionWithUnknownOutcomeDoesNotBounce(t *testing.T) {
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a := m.Add("a", 3)
 		name, home := followerUser(t, a)
 		a.CreateUsers("bob")

@@ -13,7 +13,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/modules"
-	"muster/cmd/internal/simnode"
+	"muster/cmd/internal/nodetest"
 	jabber "muster/feature/clients/jabber/state"
 	private "muster/feature/clients/private/state"
 	blocking "muster/feature/contacts/blocking/state"
@@ -60,7 +60,7 @@ func portableModules(t *testing.T) (portable []fsm.Module) {
 var countedRows = []string{"blocking.privacy", "roster.", "pubsub."}
 
 // rowsOf returns the rows of a module whose keys start with the mover's JID.
-func rowsOf(c *simnode.Cluster, m fsm.Module) map[string]string {
+func rowsOf(c *nodetest.Cluster, m fsm.Module) map[string]string {
 	rows := map[string]string{}
 	for _, table := range m.Tables {
 		controlOf(c).Scan(table, []byte(mover), nil, func(k, v []byte) bool {
@@ -75,7 +75,7 @@ func rowsOf(c *simnode.Cluster, m fsm.Module) map[string]string {
 	return rows
 }
 
-func exportOf(c *simnode.Cluster) (xml string) {
+func exportOf(c *nodetest.Cluster) (xml string) {
 	for place := (migration.Place{User: mover}); ; {
 		var part migration.Part
 		c.MustDo("user.export", place, &part)
@@ -88,7 +88,7 @@ func exportOf(c *simnode.Cluster) (xml string) {
 // TestUserDataFollowsTheAccount fills every module that declares user data, and compares it after an export and import, and after a move.
 func TestUserDataFollowsTheAccount(t *testing.T) {
 	portable := portableModules(t)
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		source, imported, moved := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
 		source.CreateUsers("alice")
 		m.Peer(source, moved)
@@ -136,7 +136,7 @@ func TestUserDataFollowsTheAccount(t *testing.T) {
 		awaitPhase(moved, "done")
 
 		position := regexp.MustCompile(` as-of="[^"]*"`)
-		for how, c := range map[string]*simnode.Cluster{"import": imported, "move": moved} {
+		for how, c := range map[string]*nodetest.Cluster{"import": imported, "move": moved} {
 			if u, _ := user.Get(controlOf(c), mover); u.IM || u.Presence || u.DisplayName != "Alice Lee" || u.Email != "alice@example.org" {
 				t.Errorf("the account after the %s: %+v", how, u)
 			}
@@ -158,7 +158,7 @@ func TestMoveValuesOfVersion5(t *testing.T) {
 		`"Contacts":[{"id":"1","fields":[{"name":"n","value":"v"}],"groups":["g"]}],"DefaultPrivacy":"p",` +
 		`"Privacy":[{"Name":"p","Items":[{"Order":1,"Type":"jid","Value":"s@x.test","Deny":true,"Traffic":1}]}],` +
 		`"Subscribers":[{"Node":"urn:x","JID":"s@x.test","Pending":true}]}`
-	inMesh(t, func(t *testing.T, m *simnode.Mesh) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		c, who, same := m.Add("a", 1), jid.MustParse(mover), func(text string) string { return text }
 		c.CreateUsers("alice")
 		c.Must(pubsub.CreateEntry(who, "urn:x", nil))

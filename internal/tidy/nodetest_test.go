@@ -12,7 +12,7 @@ func TestNodesStartThroughTheFixture(t *testing.T) {
 	tree := load(t)
 	for _, f := range tree.Files {
 		open := nodeOpenIn(f)
-		if open == "" || !f.Test && (f.Dir == "cmd/musterd" || f.Dir == "cmd/internal/node" || f.Dir == "cmd/internal/simnode" || f.Dir == "cmd/internal/simulation/datacenter") {
+		if open == "" || !f.Test && (f.Dir == "cmd/musterd" || f.Dir == "cmd/internal/node") {
 			continue
 		}
 		allowed := map[ast.Node]bool{}

@@ -41,10 +41,12 @@ func threeNodes(b *testing.B) []peerNode {
 		entry, token := all[0].keeper.NewToken(time.Hour)
 		all[0].check(all[0].router.Propose(b.Context(), entry))
 
-		c := nodetest.Config(b, name, nodetest.Domain, ca)
-		nodetest.Join(b, c, cluster.Nodes(all[0].machine)[0].ClusterAddr, token)
-		options := Options{Config: c, Logger: nodetest.Logger(), Features: modules.Features("test")}
-		all = append(all, peerNode{nodetest.StartReady(b, Open, options), b})
+		open := nodetest.With(Open, func(o *Options) { o.Features = modules.Features("test") })
+		h := nodetest.NewHost(b, nodetest.Config(b, name, nodetest.Domain, ca), open)
+		all[0].check(h.Join(cluster.Nodes(all[0].machine)[0].ClusterAddr, token))
+		n := h.Restart().(*Node)
+		nodetest.AwaitReady(b, n)
+		all = append(all, peerNode{n, b})
 	}
 
 	all[0].await("three voters", func() bool { return len(all[0].Messages().Status().Voters) == len(all) })

@@ -57,11 +57,6 @@ func (n *Node) takeCertificate() {
 
 // openCertificates loads the files, which an installed certificate makes unnecessary.
 func (n *Node) openCertificates() error {
-	if n.o.Certs != nil {
-		n.certs = certs.NewSet(n.o.Certs, "", n.logger)
-		return nil
-	}
-
 	fallback, err := n.fallbackCertificate()
 	if err != nil {
 		return err

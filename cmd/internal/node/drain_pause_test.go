@@ -12,7 +12,7 @@ import (
 
 // growToFive adds four nodes, and returns a function that ends the quorum by stopping three of them.
 func (l *lab) growToFive() (loseQuorum func() (stopped []*machine)) {
-	first := &machine{Node: l.Node, t: l.t, conf: l.o.Config}
+	first := &machine{Node: l.Node, t: l.t, conf: &l.o.Config}
 	others := []*machine{first.admit("second"), first.admit("third"), first.admit("fourth"), first.admit("fifth")}
 	for _, m := range others {
 		nodetest.Await(l.t, m.conf.Name+" does not settle", func() bool { return m.serves() && len(m.Group().Status().Voters) == 5 })

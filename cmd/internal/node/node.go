@@ -143,7 +143,7 @@ type Node struct {
 // Open puts the node together from what its data folder holds. Nothing listens
 // and nothing is applied before Start.
 func Open(o Options) (*Node, error) {
-	o.complete()
+	o.Complete()
 	n := &Node{o: o, began: time.Now(), fenced: make(chan struct{}, 1), moved: make(chan struct{}, 1), given: make(chan struct{}, 1), advanced: jobs.NewSignal()}
 	n.pokes = rate.NewLimiter(pokesPerSecond, pokeBurst)
 	n.transfers.turn = make(chan struct{}, 1)
@@ -159,10 +159,8 @@ func Open(o Options) (*Node, error) {
 }
 
 func (n *Node) openIdentity() (err error) {
-	if n.identity = n.o.Identity; n.identity == nil {
-		if n.identity, err = pki.Load(n.o.Config.Data); err != nil {
-			return err
-		}
+	if n.identity, err = pki.Load(n.o.Config.Data); err != nil {
+		return err
 	}
 	n.logger = n.o.Logger.With("node", n.identity.Name)
 	n.alarms = monitor.NewAlarms(n.logger)

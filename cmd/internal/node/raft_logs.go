@@ -146,10 +146,11 @@ func (n *Node) openMessageState() (err error) {
 // openGroups opens both logs. The control log comes first: its state says who the members of both are.
 func (n *Node) openGroups() (err error) {
 	data, members := n.o.Config.Data, replication.ClusterMembers(n.machine)
+	controlLog, messageLog := n.o.Logs(replication.ControlLog), n.o.Logs(replication.MessageLog)
 	n.group, err = replication.Open(replication.Config{
 		Name: replication.ControlLog, NodeID: n.identity.NodeID, FS: n.o.FS, Dir: replication.LogDir(data, replication.ControlLog),
 		Store: n.state, Machine: n.machine, Mesh: n.mesh, Logger: n.logger, Version: n.o.Release,
-		LogStore: n.o.LogStore, StableStore: n.o.StableStore, Members: members, Timing: controlTiming(n.o.Raft),
+		LogStore: controlLog, StableStore: controlLog, Members: members, Timing: controlTiming(n.o.Raft),
 		// A removed node leaves the control log last: only from there it hears that it has to hand over the message log.
 		DelayRemoval: func(id uint32) bool { return n.directory.Listed(id, replication.MessageLog) },
 		FreeSpace:    n.room(replication.ControlLog), ReclaimSpace: n.space.Strike,
@@ -166,7 +167,7 @@ func (n *Node) openGroups() (err error) {
 	n.messages, err = replication.Open(replication.Config{
 		Name: replication.MessageLog, NodeID: n.identity.NodeID, FS: n.o.FS, Dir: replication.LogDir(data, replication.MessageLog),
 		Store: n.messageState, Machine: n.messageMachine, Mesh: n.mesh, Logger: n.logger, Version: n.o.Release,
-		LogStore: n.o.MessageLogStore, StableStore: n.o.MessageStableStore, Members: members, Timing: messageTiming(n.o.Raft), Batch: n.messageBatch,
+		LogStore: messageLog, StableStore: messageLog, Members: members, Timing: messageTiming(n.o.Raft), Batch: n.messageBatch,
 		FreeSpace: n.room(replication.MessageLog), ReclaimSpace: n.space.Strike, CheckOtherLogs: n.directory.CheckOtherLogs(replication.MessageLog),
 		Exit: n.o.Exit, Restart: n.o.Restart, Now: n.clusterTime, Patience: n.shortage.factor, DiskPatience: n.shortage.diskFactor,
 		OnUnhealthy: func(reason string) { n.onUnhealthy(&n.messageProgress, alarmMessages, reason) },

@@ -23,34 +23,37 @@ import (
 	"muster/router"
 )
 
-// machine is a data folder on which a test starts and stops a node, with real files and TLS.
+// machine is a host with real files and TLS, and the latest node that it has run.
 type machine struct {
 	*Node
 	t     *testing.T
-	conf  bootstrap.Config
+	host  *nodetest.Host
+	conf  *bootstrap.Config // the host's
 	exits chan string
 	limit time.Duration // Options.PartitionLimit
-	disk  *slowLog      // of the control log; nil: a file
 
 	release  string
 	features []func() router.Feature // also of the nodes that it admits
 }
 
 func newMachine(t *testing.T, name string) *machine {
-	return &machine{t: t, conf: nodetest.Config(t, name, nodetest.Domain, nodetest.NewCA(t)), exits: make(chan string, 2)}
+	m := &machine{t: t, exits: make(chan string, 2)}
+	m.host = nodetest.NewHost(t, nodetest.Config(t, name, nodetest.Domain, nodetest.NewCA(t)), nodetest.With(Open, m.complete))
+	m.host.OnExit = func(_ int, reason string) { m.exits <- reason }
+	m.conf = &m.host.Config
+	return m
+}
+
+func (m *machine) complete(o *Options) {
+	o.Release, o.PartitionLimit, o.NoAdmin = m.release, m.limit, true
+	for _, create := range m.features {
+		o.Features = append(o.Features, create())
+	}
 }
 
 func (m *machine) boot() {
 	m.t.Helper()
-	var features []router.Feature
-	for _, create := range m.features {
-		features = append(features, create())
-	}
-	o := Options{Config: m.conf, Release: m.release, Features: features, Logger: nodetest.Logger(), NoAdmin: true, PartitionLimit: m.limit, Exit: func(_ int, reason string) { m.exits <- reason }}
-	if m.disk != nil {
-		o.LogStore, o.StableStore = m.disk, m.disk
-	}
-	m.Node = nodetest.Start(m.t, Open, o)
+	m.Node = m.host.Restart().(*Node)
 }
 
 func (m *machine) serves() bool {
@@ -65,15 +68,16 @@ func (m *machine) must(e *log.Entry) {
 	})
 }
 
-func (m *machine) admit(name string) *machine { return m.admitWith(name, nil) }
+func (m *machine) admit(name string) *machine { return m.admitMachine(newMachine(m.t, name)) }
 
-func (m *machine) admitWith(name string, disk *slowLog) *machine {
+func (m *machine) admitMachine(joiner *machine) *machine {
 	m.t.Helper()
 	e, token := m.keeper.NewToken(time.Hour)
 	m.must(e)
-	joiner := newMachine(m.t, name)
-	nodetest.Join(m.t, joiner.conf, m.conf.ClusterAdvertise, token)
-	joiner.features, joiner.disk = m.features, disk
+	if err := joiner.host.Join(m.conf.ClusterAdvertise, token); err != nil {
+		m.t.Fatal(err)
+	}
+	joiner.features = m.features
 	joiner.boot()
 	return joiner
 }
@@ -82,7 +86,7 @@ func (m *machine) admitWith(name string, disk *slowLog) *machine {
 func machines(t *testing.T, count int, features ...func() router.Feature) []*machine {
 	first := newMachine(t, "n1")
 	first.features = features
-	nodetest.Init(t, first.conf, nodetest.Domain)
+	nodetest.Init(t, *first.conf, nodetest.Domain)
 	first.boot()
 	nodetest.Await(t, "n1 does not serve", first.serves)
 	all := []*machine{first}
@@ -246,7 +250,7 @@ func testAddressChange(t *testing.T) {
 			return i >= 0
 		})
 		m.Kill()
-		nodetest.Readdress(t, &m.conf)
+		nodetest.Readdress(t, m.conf)
 		m.boot()
 		settled()
 	}
@@ -259,7 +263,7 @@ func testAddressChange(t *testing.T) {
 	addrs := map[string]string{}
 	for _, m := range all {
 		m.Kill()
-		nodetest.Readdress(t, &m.conf)
+		nodetest.Readdress(t, m.conf)
 		addrs[m.conf.Name] = m.conf.ClusterAdvertise
 	}
 	for _, bad := range []map[string]string{{"n9": "h:1"}, {"n1": "h"}, {"n1": ":7400"}, {"n1": "h:70000"}, {"n1": "h:1", "n2": "h:1"}} {

@@ -61,7 +61,7 @@ type lab struct {
 func newLab(t *testing.T, account string) *lab {
 	ca := nodetest.NewCA(t)
 	c := nodetest.Config(t, "n1", nodetest.Domain, ca)
-	(&machine{t: t, conf: c}).seedRelease(log.NewestVersion)
+	(&machine{t: t, conf: &c}).seedRelease(log.NewestVersion)
 	for _, listeners := range c.Edges {
 		for i := range listeners {
 			listeners[i].Address = nodetest.Address(t)

@@ -24,9 +24,7 @@ func (n *Node) clearMarked() error {
 			Reason: textBeganAnew.Text(name, a.Reason, replication.LogDir(n.o.Config.Data, name))})
 		if len(a.Peers) > 0 { // without its state the node knows the others from here
 			n.identity.Peers = a.Peers
-			if n.o.Identity == nil {
-				err = n.identity.Save(n.o.Config.Data)
-			}
+			err = n.identity.Save(n.o.Config.Data)
 		}
 		if err == nil {
 			err = done()

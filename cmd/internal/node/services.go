@@ -37,7 +37,7 @@ func (n *Node) openServices() error {
 	}
 	n.hearers = partsAs[edges.Hears](n)
 	n.runner = monitor.NewRunner(monitor.Options{
-		Source: source{n}, Alarms: n.alarms, Logger: n.logger, Timing: n.o.Monitor,
+		Source: source{n}, Alarms: n.alarms, Logger: n.logger,
 		Oldest: uint32(log.ServingVersion), Newest: uint32(log.NewestVersion),
 		Services: append([]monitor.Service{
 			&monitor.Func{Label: routerService, Gates: monitor.FeatureGates(), StartFn: n.startRouter, StopFn: n.router.Stop, HealthFn: n.routerHealth},

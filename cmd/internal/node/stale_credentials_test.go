@@ -9,12 +9,9 @@ import (
 	"net/http/httptest"
 	"path/filepath"
 	"strings"
-	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/hashicorp/raft"
 
 	"muster/cmd/internal/nodetest"
 	"muster/edges"
@@ -102,26 +99,14 @@ func testPartitionedNodeRefusesAdministration(t *testing.T) {
 	nodetest.Await(t, "n1 does not open again", func() bool { return a.clientsClosed() == "" && a.serves() })
 }
 
-// slowLog is a Raft log whose writes take two seconds while slow is set, which is not yet a stall.
-type slowLog struct {
-	*raft.InmemStore
-	slow atomic.Bool
-}
-
-func (l *slowLog) StoreLogs(records []*raft.Log) error {
-	if l.slow.Load() {
-		time.Sleep(2 * time.Second)
-	}
-	return l.InmemStore.StoreLogs(records)
-}
-
 func TestNodeThatIsBehindAcceptsNoCredentials(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
-		leader, disk := machines(t, 2)[0], &slowLog{InmemStore: raft.NewInmemStore()}
-		behind := leader.admitWith("n3", disk)
+		leader, behind := machines(t, 2)[0], newMachine(t, "n3")
+		behind.host.UseMemory()
+		leader.admitMachine(behind)
 		nodetest.Await(t, "n3 does not catch up", behind.serves)
 
-		disk.slow.Store(true)
+		behind.host.SetDisk(nodetest.Disk{Latency: 2 * time.Second}) // not yet a stall
 		for i := range 1000 {
 			leader.must(config.SetEntry("c2s.login_queue", fmt.Sprint(1000+i), 0))
 		}
@@ -142,7 +127,7 @@ func TestNodeThatIsBehindAcceptsNoCredentials(t *testing.T) {
 			t.Errorf("with an excuse: %q", got)
 		}
 
-		disk.slow.Store(false)
+		behind.host.SetDisk(nodetest.Disk{})
 		nodetest.Await(t, "n3 does not open again", func() bool { return behind.serves() && behind.refusal() == "" })
 	})
 }

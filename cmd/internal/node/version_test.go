@@ -30,7 +30,7 @@ func (m *machine) seedRelease(version log.ClusterVersion, more ...*log.Entry) {
 
 // seedReleaseAt is seedRelease for a cluster that has not been raised to that release's newest version.
 func (m *machine) seedReleaseAt(version, newest log.ClusterVersion, more ...*log.Entry) {
-	dir, member := m.conf.Data, nodetest.Member(m.conf)
+	dir, member := m.conf.Data, nodetest.Member(*m.conf)
 	f, err := replication.NewBootstrap("test", member, 1, "")
 	if err != nil {
 		m.t.Fatal(err)

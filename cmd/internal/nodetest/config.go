@@ -10,8 +10,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/security/certs"
 	"muster/log"
-	"muster/replication"
-	"muster/replication/pki"
 )
 
 // Domain is the IM domain of NewCluster.
@@ -47,15 +45,22 @@ func Dir(tb testing.TB) string {
 // new Dir, does not exist yet.
 func Config(tb testing.TB, name, domain string, ca *certs.CA) bootstrap.Config {
 	tb.Helper()
-	dir, c := Dir(tb), bootstrap.Default()
-	c.Name, c.Data = name, filepath.Join(dir, "data")
+	c := bootstrap.Default()
+	c.Name = name
+	Readdress(tb, &c)
+	return withFiles(tb, c, domain, ca)
+}
+
+func withFiles(tb testing.TB, c bootstrap.Config, domain string, ca *certs.CA) bootstrap.Config {
+	tb.Helper()
+	dir := Dir(tb)
+	c.Data = filepath.Join(dir, "data")
 	c.Cert, c.Key = filepath.Join(dir, "cert.pem"), filepath.Join(dir, "key.pem")
 	WriteCert(tb, ca, c, domain)
 	// Newer files override an uploaded certificate, and the virtual clock can be behind the file system's.
 	for _, file := range []string{c.Cert, c.Key} {
 		check(tb, os.Chtimes(file, time.Time{}, time.Now().Add(-time.Second)))
 	}
-	Readdress(tb, &c)
 	return c
 }
 
@@ -82,13 +87,5 @@ func Member(c bootstrap.Config) cluster.Member {
 // Init creates the cluster "test" in a node's data directory.
 func Init(tb testing.TB, c bootstrap.Config, domain string) {
 	tb.Helper()
-	_, err := replication.Init(replication.InitOptions{Dir: c.Data, ClusterName: "test", Domain: domain, Node: Member(c)})
-	check(tb, err)
-}
-
-// Join adds a node to the running cluster at address.
-func Join(tb testing.TB, c bootstrap.Config, address string, token pki.Token) {
-	tb.Helper()
-	_, err := replication.Join(tb.Context(), replication.JoinOptions{Dir: c.Data, Addr: address, Token: token, Node: Member(c)})
-	check(tb, err)
+	check(tb, (&Host{Config: c}).Init("test", domain))
 }

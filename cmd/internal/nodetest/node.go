@@ -9,15 +9,44 @@ import (
 	"testing"
 	"time"
 
+	"muster/cmd/internal/node/operate"
+	"muster/cmd/internal/node/options"
+	"muster/fsm"
 	"muster/monitor"
+	"muster/replication"
+	"muster/replication/pki"
+	"muster/router"
 )
 
 // Node is a *node.Node.
 type Node interface {
 	Start(context.Context) error
+	Drain(context.Context)
 	Stop(context.Context) error
 	Kill()
+
+	Alarms() *monitor.Alarms
+	Features() []router.Feature
+	Group() *replication.Group
+	Identity() *pki.Identity
+	Messages() *replication.Group
+	MessageState() *fsm.Machine
+	Operator() *operate.Operator
+	Router() *router.Router
 	Runner() *monitor.Runner
+	State() *fsm.Machine
+	Verdict() monitor.NodeVerdict
+}
+
+// Opener opens a host's node.
+type Opener func(options.Options) (Node, error)
+
+// With returns an Opener that completes the options of each process, as with its own features. open is node.Open.
+func With[N Node](open func(options.Options) (N, error), complete func(*options.Options)) Opener {
+	return func(o options.Options) (Node, error) {
+		complete(&o)
+		return open(o)
+	}
 }
 
 // stopTime bounds a graceful shutdown on virtual time.
@@ -32,10 +61,10 @@ func Logger() *slog.Logger {
 }
 
 // Open opens a node without starting it, and kills it when the test ends. open is node.Open.
-func Open[O any, N Node](tb testing.TB, open func(O) (N, error), options O) (N, error) {
+func Open[N Node](tb testing.TB, open func(options.Options) (N, error), o options.Options) (N, error) {
 	tb.Helper()
 	requireClock(tb)
-	n, err := open(options)
+	n, err := open(o)
 	if err == nil {
 		tb.Cleanup(n.Kill)
 	}
@@ -43,18 +72,18 @@ func Open[O any, N Node](tb testing.TB, open func(O) (N, error), options O) (N, 
 }
 
 // Start opens and starts a node. It does not wait for the node's services.
-func Start[O any, N Node](tb testing.TB, open func(O) (N, error), options O) N {
+func Start[N Node](tb testing.TB, open func(options.Options) (N, error), o options.Options) N {
 	tb.Helper()
-	n, err := Open(tb, open, options)
+	n, err := Open(tb, open, o)
 	check(tb, err)
 	check(tb, n.Start(tb.Context()))
 	return n
 }
 
 // StartReady is Start followed by AwaitReady.
-func StartReady[O any, N Node](tb testing.TB, open func(O) (N, error), options O) N {
+func StartReady[N Node](tb testing.TB, open func(options.Options) (N, error), o options.Options) N {
 	tb.Helper()
-	n := Start(tb, open, options)
+	n := Start(tb, open, o)
 	AwaitReady(tb, n)
 	return n
 }
@@ -83,8 +112,8 @@ func Stop(tb testing.TB, n Node) {
 }
 
 // Serve runs a node until SIGTERM, in a test binary that was started as a child process in place of musterd.
-func Serve[O any, N Node](open func(O) (N, error), options O) error {
-	n, err := open(options)
+func Serve[N Node](open func(options.Options) (N, error), o options.Options) error {
+	n, err := open(o)
 	if err != nil {
 		return err
 	}

@@ -1,4 +1,4 @@
-// Package nodetest starts nodes in Go tests, with real files, TLS and the product's timeouts. By default a test runs on
+// Package nodetest starts nodes in Go tests, with the product's timeouts. By default a test has real files and TLS, and runs on
 // virtual time over simulated sockets, so the machine's load cannot make a node miss a deadline:
 //
 //	func TestLogin(t *testing.T) { nodetest.Run(t, testLogin) }
@@ -12,8 +12,12 @@
 // The clock advances only while every goroutine waits for a channel or a timer. If a test hangs, look in its stack dump
 // for the goroutine that is not "durable": it spins, waits for a mutex, or uses package net instead of package sockets.
 //
-// Callers: tests under cmd. They pass node.Open, because package node's own tests could not import a package that
-// imports it. For disk faults and partitions, use package simnode; for invariant checks, package simulation.
+// A Host creates or joins a cluster, and starts, stops and kills its node. StartCluster and NewMesh put hosts on a
+// network that can be partitioned, with disks in memory that can stall and lose writes. That is much cheaper than Run, so
+// prefer them unless the test needs real files, TLS between nodes or an edge.
+//
+// Callers: tests under cmd, and package simulation. They pass node.Open, because package node's own tests could not
+// import a package that imports it.
 package nodetest
 
 import (
@@ -51,7 +55,7 @@ func Run(t *testing.T, test func(*testing.T)) {
 	t.Setenv("MUSTER_TEST_VIRTUAL", "1") // panics in a parallel test
 	virtual.Store(true)
 	defer virtual.Store(false)
-	defer withoutDNS()()
+	defer WithoutDNS()()
 	restore := func() {}
 	defer func() { restore() }()
 	start := time.Now().Truncate(time.Second)
@@ -73,8 +77,8 @@ func Subtest(t *testing.T, name string, test func(*testing.T)) {
 	t.Run(name, func(t *testing.T) { Run(t, test) })
 }
 
-// withoutDNS makes DNS queries fail immediately.
-func withoutDNS() (restore func()) {
+// WithoutDNS makes all DNS queries of the process fail immediately. Call it outside a bubble.
+func WithoutDNS() (restore func()) {
 	system := net.DefaultResolver
 	net.DefaultResolver = &net.Resolver{PreferGo: true, Dial: func(context.Context, string, string) (net.Conn, error) {
 		return nil, errors.New("the simulated network has no DNS server")

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"path"
 	"time"
-
-	"muster/cmd/internal/simulation/datacenter"
 )
 
 // userTasks attach something to a user's JID, and leave it there for renames, moves and deletions.
@@ -68,10 +66,10 @@ var clusterTasks = map[string]func(operator) bool{
 			o.run("services.start", input{"Name": "client-connections", "Node": node})
 	},
 	"domain": func(o operator) bool {
-		domain := input{"Name": "branch." + datacenter.Domain}
+		domain := input{"Name": "branch." + imDomain}
 		return o.w.undisturbed() && o.run("domain.add", domain) && o.run("domain.remove", domain) &&
 			o.run("scheme.change", input{"scheme": "directory-uri", "force": true}) &&
-			o.run("scheme.change", input{"scheme": "user-id", "domain": datacenter.Domain, "force": true})
+			o.run("scheme.change", input{"scheme": "user-id", "domain": imDomain, "force": true})
 	},
 	"access": func(o operator) bool {
 		name := o.w.unique("script")

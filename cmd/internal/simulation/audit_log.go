@@ -6,7 +6,7 @@ import (
 	"maps"
 	"slices"
 
-	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm"
 	"muster/fsm/audit"
 	"muster/internal/operation"
@@ -50,12 +50,12 @@ func (w *world) checkAuditLog(report reporter) {
 	w.observe()
 	for _, c := range w.clusters() {
 		for _, m := range c.serving() {
-			m.Inspect(func(n *node.Node) { c.checkCommands(report, n) })
+			m.inspect(func(n nodetest.Node) { c.checkCommands(report, n) })
 		}
 	}
 }
 
-func (c *cluster) checkCommands(report reporter, n *node.Node) {
+func (c *cluster) checkCommands(report reporter, n nodetest.Node) {
 	entries := map[string][]audit.Event{}
 	audit.ScanBack(n.State(), 0, func(e audit.Event) bool {
 		entries[e.Actor] = append(entries[e.Actor], e)

@@ -6,6 +6,7 @@ import (
 	"maps"
 	"time"
 
+	"muster/cmd/internal/nodetest"
 	"muster/internal/fault"
 )
 
@@ -53,11 +54,11 @@ func (w *world) do(c *cluster, operation string, in input, out any) error {
 	if in == nil {
 		in = input{}
 	}
-	if m.CatchUp() != nil { // or a refusal could come from outdated state
+	if m.catchUp() != nil { // or a refusal could come from outdated state
 		return errNotTried
 	}
 	by, cmd := w.newCommand(c, operation)
-	err := m.DoAs(by, operation, in, out)
+	err := m.DoAs(by, nodetest.CommandTimeout, operation, in, out)
 	cmd.err = err
 	w.notef("%s on %s: %.200s: %v", operation, m.Name, fmt.Sprint(in), err)
 	return err

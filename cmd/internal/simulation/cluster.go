@@ -9,8 +9,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/internal/node"
-	"muster/cmd/internal/simulation/datacenter"
+	"muster/cmd/internal/nodetest"
 )
 
 const maxNodes = 5
@@ -34,7 +33,7 @@ type cluster struct {
 
 // machine is a member of a cluster, with its state at the last observation.
 type machine struct {
-	*datacenter.Machine
+	*server
 	cluster  *cluster
 	ready    bool
 	joined   time.Time // when it was first ready
@@ -122,7 +121,7 @@ func (w *world) each(arg string, fn func(*machine)) bool {
 
 func (w *world) newMachine(c *cluster) *machine {
 	c.installed++
-	return &machine{cluster: c, Machine: w.NewMachine(fmt.Sprint(c.name, c.installed))}
+	return &machine{cluster: c, server: w.newServer(fmt.Sprint(c.name, c.installed))}
 }
 
 // settings shorten delays to the scale of a script, and let a node that was away need a snapshot.
@@ -138,7 +137,7 @@ func (w *world) install(s Script) {
 	var errs []error
 	for _, c := range w.clusters() {
 		c.machines, c.homes = []*machine{w.newMachine(c)}, map[string]*machine{}
-		errs = append(errs, c.machines[0].Init(c.name))
+		errs = append(errs, c.machines[0].Init(c.name, imDomain))
 	}
 	go w.watch()
 	w.settle()
@@ -192,11 +191,11 @@ func (w *world) settle() bool {
 	await(recoveryTime, func() bool {
 		w.observe()
 		waiting = w.unsettled()
-		return len(waiting) == 0 || slices.ContainsFunc(w.machines(), func(m *machine) bool { return m.Failure != "" })
+		return len(waiting) == 0 || slices.ContainsFunc(w.machines(), func(m *machine) bool { return m.failure != "" })
 	})
 	for _, m := range w.machines() {
-		if m.Failure != "" {
-			w.violate("health.restart", "all faults have ended, but %s %s", m.Name, m.Failure)
+		if m.failure != "" {
+			w.violate("health.restart", "all faults have ended, but %s %s", m.Name, m.failure)
 			return false
 		}
 	}
@@ -214,12 +213,12 @@ func (w *world) unsettled() (waiting []string) {
 		voters := len(staying) - 1 + len(staying)%2
 		for _, m := range staying {
 			if m.drained && !m.ready { // a delayed request can start a drain at any time
-				_ = m.Do("node.drain-cancel", input{"Name": m.Name}, nil)
+				_ = m.do("node.drain-cancel", input{"Name": m.Name}, nil)
 			}
 			if !m.ready {
 				waiting = append(waiting, m.Name+": "+m.reason)
 			}
-			m.Inspect(func(n *node.Node) {
+			m.inspect(func(n nodetest.Node) {
 				for _, g := range logsOf(n) {
 					if s := g.Status(); s.Leader == 0 || s.Reason != "" || len(s.Voters) < voters {
 						waiting = append(waiting, fmt.Sprintf("%s: the %s log has leader %d and voters %v %s", m.Name, g.Name(), s.Leader, s.Voters, s.Reason))

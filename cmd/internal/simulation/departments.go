@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	groups "muster/feature/identity/groups/state"
 	acks "muster/feature/messaging/acknowledgements/state"
 )
@@ -27,9 +27,9 @@ type acknowledgement struct {
 }
 
 // inspect runs fn on a serving node of the main cluster, and reports whether it did.
-func (w *world) inspect(fn func(*node.Node)) bool {
+func (w *world) inspect(fn func(nodetest.Node)) bool {
 	m := pick(w.main.serving())
-	return m != nil && m.Call(time.Second, func(_ context.Context, n *node.Node) error { fn(n); return nil }) == nil
+	return m != nil && m.Call(time.Second, func(_ context.Context, n nodetest.Node) error { fn(n); return nil }) == nil
 }
 
 // follow has a user follow a new group, which the administrator then hides.
@@ -43,7 +43,7 @@ func (w *world) follow(args []string) bool {
 	if !o.run("usergroup.add", input{"group": name, "users": []string{w.jid(a)}}) || !o.set("search.groups", name) {
 		return false
 	}
-	w.inspect(func(n *node.Node) {
+	w.inspect(func(n nodetest.Node) {
 		for _, candidate := range groups.Of(n.State(), w.jid(a)) {
 			if g, _ := groups.Get(n.State(), candidate); g.Name == name {
 				id = g.ID
@@ -58,7 +58,7 @@ func (w *world) follow(args []string) bool {
 	w.followings = append(w.followings, following{account: a, group: id, version: len(w.versions) - 1})
 
 	return o.reset("search.groups") && await(5*time.Second, func() (hidden bool) {
-		w.inspect(func(n *node.Node) { hidden = groups.AccessTo(n.State(), id) == groups.NoAccess })
+		w.inspect(func(n nodetest.Node) { hidden = groups.AccessTo(n.State(), id) == groups.NoAccess })
 		return hidden
 	})
 }
@@ -111,7 +111,7 @@ func (w *world) askAcknowledgement(args []string) bool {
 func (w *world) checkDepartments(report reporter) {
 	for _, a := range w.acknowledgements {
 		var q acks.Request
-		if a.version < w.main.history || !w.inspect(func(n *node.Node) { q, _ = acks.Get(n.Router().Messages(), a.room, a.request) }) {
+		if a.version < w.main.history || !w.inspect(func(n nodetest.Node) { q, _ = acks.Get(n.Router().Messages(), a.room, a.request) }) {
 			continue
 		}
 
@@ -124,7 +124,7 @@ func (w *world) checkDepartments(report reporter) {
 	for _, f := range w.followings {
 		var followers []string
 		var exists bool
-		read := func(n *node.Node) {
+		read := func(n nodetest.Node) {
 			followers = groups.FollowersOf(n.State(), f.group)
 			_, exists = groups.Get(n.State(), f.group)
 		}

@@ -27,7 +27,7 @@ func (w *world) takeBackup([]string) bool {
 		return false
 	}
 	point := restorePoint{len(w.versions) - 1, w.main.committed[messageLog]}
-	file, err := m.Backup()
+	file, err := m.backup()
 	if err != nil {
 		w.violate("health.backup", "%s is ready, but its backup failed: %v", m.Name, err)
 	}
@@ -42,7 +42,7 @@ func (w *world) restore([]string) bool {
 	}
 	w.loseAllBut(nil)
 	m := w.newMachine(w.main)
-	if err := m.Restore(w.backup.file); err != nil {
+	if err := m.restore(w.backup.file); err != nil {
 		w.violate("loss.restore", "%v", err)
 		return true
 	}
@@ -64,7 +64,7 @@ func (w *world) recover(args []string) bool {
 	}
 	time.Sleep(3 * time.Second) // for the service manager's restarts
 	var point *restorePoint
-	err := survivors[0].Recover(func(plan *replication.Recovery) error {
+	err := survivors[0].recover(func(plan *replication.Recovery) error {
 		if point = w.pointOf(plan, survivors); point == nil {
 			return errors.New("the model cannot tell which changes would be lost")
 		}

@@ -6,14 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"muster/cmd/internal/simulation/datacenter"
 	"muster/internal/fault"
 )
 
 // The main cluster has at most one duty. Its holder is a fact, and a question is a token for whoever holds it afterwards.
 
 const (
-	dutyJID   = "desk@" + datacenter.Domain
+	dutyJID   = "desk@" + imDomain
 	dutyGroup = "on call"
 )
 
@@ -82,7 +81,7 @@ func (w *world) endDuty(args []string) bool {
 
 // dutyList returns what the server tells the device of the duty, or nil.
 func (d *device) dutyList() *element {
-	reply, err := d.ask("get", datacenter.Domain, "<duties xmlns='urn:muster:duty:0'/>")
+	reply, err := d.ask("get", imDomain, "<duties xmlns='urn:muster:duty:0'/>")
 	if err != nil {
 		return nil
 	}
@@ -91,13 +90,13 @@ func (d *device) dutyList() *element {
 
 func (d *device) markDone(room, seen string) {
 	const command = "<command xmlns='http://jabber.org/protocol/commands' node='urn:muster:operations#duty.own-done' "
-	started, err := d.ask("set", datacenter.Domain, command+"action='execute'/>")
+	started, err := d.ask("set", imDomain, command+"action='execute'/>")
 	if err != nil {
 		return
 	}
 
 	form := fmt.Sprintf("<x xmlns='jabber:x:data' type='submit'><field var='room'><value>%s</value></field><field var='seen'><value>%s</value></field></x>", room, seen)
-	d.setAll(datacenter.Domain, command+"action='complete' sessionid='"+started.Child("command").Attr("sessionid")+"'>"+form+"</command>")
+	d.setAll(imDomain, command+"action='complete' sessionid='"+started.Child("command").Attr("sessionid")+"'>"+form+"</command>")
 }
 
 // readConversations has each local user query the archive of each conversation. Only its asker and a holder may succeed.

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 )
 
 const (
@@ -35,7 +35,7 @@ func (w *world) checkElections(c *cluster) {
 
 func (c *cluster) voters(log int) (all []voter) {
 	for _, m := range c.machines {
-		m.Inspect(func(n *node.Node) {
+		m.inspect(func(n nodetest.Node) {
 			g := logsOf(n)[log]
 			all = append(all, voter{m, n.Identity().NodeID, g.Voters(), g.IsLeader()})
 		})
@@ -55,6 +55,6 @@ func (w *world) formsQuorum(members, candidates []voter) bool {
 	}
 	return len(members) > 0 && !slices.ContainsFunc(members, func(a voter) bool {
 		return 2*len(members) <= len(a.voters) ||
-			slices.ContainsFunc(members, func(b voter) bool { return !slices.Contains(a.voters, b.id) || w.Net.IsCut(a.IP, b.IP) })
+			slices.ContainsFunc(members, func(b voter) bool { return !slices.Contains(a.voters, b.id) || w.Net.IsCut(a.Address, b.Address) })
 	})
 }

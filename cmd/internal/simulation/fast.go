@@ -10,7 +10,7 @@ import (
 	"fmt"
 	"time"
 
-	"muster/cmd/internal/simulation/datacenter"
+	"muster/cmd/internal/nodetest"
 )
 
 const fastMechanism = "HT-SHA-256-NONE"
@@ -41,15 +41,15 @@ func (o operator) sasl2(name, agent, mechanism, response, extra string) *element
 	}
 	w.serial++
 	ip := fmt.Sprintf("198.19.%d.%d", w.serial/250%250, 1+w.serial%250) // its own, so that no login limit applies
-	tcp, err := w.Net.Host(ip).Dial(context.Background(), m.IP+datacenter.ClientPort)
+	tcp, err := w.Net.Host(ip).Dial(context.Background(), m.Address+nodetest.ClientPort)
 	if err != nil {
 		return nil
 	}
-	conn := tls.Client(tcp, w.Trust)
+	conn := tls.Client(tcp, w.trust)
 	s := &stream{w: w, label: fmt.Sprintf("%s/fast at %s", name, m.Name), tcp: tcp, conn: conn, decoder: xml.NewDecoder(conn)}
 	defer s.close()
 	_ = tcp.SetDeadline(time.Now().Add(clientTimeout))
-	if _, err := s.negotiate(fmt.Sprintf("<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0' from='%s' to='%s'>", userJID(name), datacenter.Domain), "features"); err != nil {
+	if _, err := s.negotiate(fmt.Sprintf("<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0' from='%s' to='%s'>", userJID(name), imDomain), "features"); err != nil {
 		return nil
 	}
 	reply, err := s.negotiate(fmt.Sprintf("<authenticate xmlns='urn:xmpp:sasl:2' mechanism='%s'><initial-response>%s</initial-response><user-agent id='%s'/>%s</authenticate>",

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"time"
 
-	"muster/cmd/internal/simulation/datacenter"
+	"muster/cmd/internal/nodetest"
 	"muster/internal/network/heartbeat"
 )
 
@@ -60,13 +60,13 @@ func (w *world) impair(nodes string, fault func(*machine)) bool {
 
 // heal ends all faults, and starts the machines that the script has stopped.
 func (w *world) heal([]string) bool {
-	stopped := filter(w.machines(), func(m *machine) bool { return !m.Enabled() })
+	stopped := filter(w.machines(), func(m *machine) bool { return !m.enabled })
 	if !w.impaired && len(stopped) == 0 {
 		return false
 	}
 	w.repair()
 	for _, m := range stopped {
-		m.Start()
+		m.start()
 	}
 	return true
 }
@@ -74,19 +74,19 @@ func (w *world) heal([]string) bool {
 func (w *world) repair() {
 	w.disturb()
 	w.impaired = false
-	if w.wrongClock != nil && w.wrongClock.ClockIsWrong() {
+	if w.wrongClock != nil && w.wrongClock.clockIsWrong() {
 		w.clockFault = time.Now()
 	}
 	w.Net.HealAll()
-	w.SetDelay(0, 0)
+	w.setDelay(0, 0)
 	for _, m := range w.machines() {
-		m.Disk = datacenter.Disk{}
-		m.SetClock(0)
-		m.SetBusy(0)
+		m.SetDisk(nodetest.Disk{})
+		m.setClock(0)
+		m.setBusy(0)
 	}
 }
 
-func (w *world) kill(args []string) bool { return w.strike(args[0], (*machine).Kill) }
+func (w *world) kill(args []string) bool { return w.strike(args[0], (*machine).kill) }
 
 func (w *world) stop(args []string) bool { return w.strike(args[0], w.shutDown) }
 
@@ -101,7 +101,7 @@ func (w *world) restart(args []string) bool {
 			return
 		}
 
-		m.Start()
+		m.start()
 		await(restartTime, func() bool {
 			w.observe()
 			return m.ready
@@ -110,7 +110,7 @@ func (w *world) restart(args []string) bool {
 }
 
 func (w *world) start(args []string) bool {
-	return slices.ContainsFunc(w.nodes(args[0]), func(m *machine) bool { return !m.Enabled() }) && w.strike(args[0], (*machine).Start)
+	return slices.ContainsFunc(w.nodes(args[0]), func(m *machine) bool { return !m.enabled }) && w.strike(args[0], (*machine).start)
 }
 
 // powerOff takes the percentage of unsynchronized writes that survive.
@@ -123,7 +123,7 @@ func (w *world) unplug(m *machine, keep int) {
 	w.disturb()
 	m.outages.note()
 	m.crash = time.Now()
-	m.PowerOff(keep)
+	m.powerOff(keep)
 }
 
 // isolate partitions a set of nodes from all other nodes. Clients still reach them.
@@ -132,7 +132,7 @@ func (w *world) isolate(args []string) bool {
 	return w.impair(args[0], func(m *machine) {
 		for _, other := range w.machines() {
 			if !slices.Contains(inside, other) {
-				w.Net.Partition([]string{m.IP}, []string{other.IP})
+				w.Net.Partition([]string{m.Address}, []string{other.Address})
 			}
 		}
 	})
@@ -141,8 +141,8 @@ func (w *world) isolate(args []string) bool {
 func (w *world) cut(args []string) bool {
 	from, to := pick(w.nodes(args[0])), pick(w.nodes(args[1]))
 	return to != nil && to != from && w.impair(args[0], func(*machine) {
-		if w.Net.Cut(from.IP, to.IP); args[2] == "both" {
-			w.Net.Cut(to.IP, from.IP)
+		if w.Net.Cut(from.Address, to.Address); args[2] == "both" {
+			w.Net.Cut(to.Address, from.Address)
 		}
 	})
 }
@@ -150,32 +150,40 @@ func (w *world) cut(args []string) bool {
 // reset closes the TCP connections between two sets of nodes.
 func (w *world) reset(args []string) bool {
 	return w.strike(args[0], func(a *machine) {
-		w.each(args[1], func(b *machine) { w.Net.ResetLink(a.IP, b.IP) })
+		w.each(args[1], func(b *machine) { w.Net.ResetLink(a.Address, b.Address) })
 	})
 }
 
 // delay adds latency, and as much jitter, to all links.
 func (w *world) delay(args []string) bool {
-	return w.impair("all", func(*machine) { w.SetDelay(duration(args[0]), duration(args[0])) })
+	return w.impair("all", func(*machine) { w.setDelay(duration(args[0]), duration(args[0])) })
 }
 
 func (w *world) busy(args []string) bool {
-	return w.impair(args[0], func(m *machine) { m.SetBusy(duration(args[1])) })
+	return w.impair(args[0], func(m *machine) { m.setBusy(duration(args[1])) })
 }
 
-func (m *machine) diskIsFaulty() bool { return m.Disk != datacenter.Disk{} }
+func (m *machine) diskIsFaulty() bool { return m.Disk() != nodetest.Disk{} }
+
+func (w *world) impairDisk(nodes string, fault func(*nodetest.Disk)) bool {
+	return w.impair(nodes, func(m *machine) {
+		disk := m.Disk()
+		fault(&disk)
+		m.SetDisk(disk)
+	})
+}
 
 func (w *world) stall(args []string) bool {
-	return w.impair(args[0], func(m *machine) { m.Disk.Stalled = true })
+	return w.impairDisk(args[0], func(d *nodetest.Disk) { d.Stalled = true })
 }
 
 func (w *world) slow(args []string) bool {
-	return w.impair(args[0], func(m *machine) { m.Disk.Latency = duration(args[1]) })
+	return w.impairDisk(args[0], func(d *nodetest.Disk) { d.Latency = duration(args[1]) })
 }
 
 // fill takes the MiB that stay free.
 func (w *world) fill(args []string) bool {
-	return w.impair(args[0], func(m *machine) { m.Disk.FreeMiB, _ = strconv.ParseUint(args[1], 10, 64) })
+	return w.impairDisk(args[0], func(d *nodetest.Disk) { d.FreeMiB, _ = strconv.ParseUint(args[1], 10, 64) })
 }
 
 // clockMemory is how long the other nodes count the clock of a node that is silent (time.md), and some seconds.
@@ -186,27 +194,27 @@ const clockMemory = 65 * time.Second
 func (w *world) setClock(args []string) bool {
 	m, last := pick(w.nodes(args[0])), w.wrongClock
 	compared := filter(w.main.machines, func(m *machine) bool { return !m.joined.IsZero() && time.Since(m.joined) >= 2*heartbeat.Interval })
-	if m == nil || len(compared) < 2 || last != nil && last != m && (last.ClockIsWrong() || time.Since(w.clockFault) < clockMemory) {
+	if m == nil || len(compared) < 2 || last != nil && last != m && (last.clockIsWrong() || time.Since(w.clockFault) < clockMemory) {
 		return false
 	}
 	return w.impair(args[0], func(m *machine) {
 		w.wrongClock = m
 		offset := duration(args[1])
-		if m.SetClock(offset); offset.Abs() <= clockTolerance {
+		if m.setClock(offset); offset.Abs() <= clockTolerance {
 			w.smallSkew = max(w.smallSkew, 2*offset.Abs())
 		}
 	})
 }
 
 // image takes a VM snapshot of every node.
-func (w *world) image([]string) bool { return w.each("all", (*machine).TakeImage) }
+func (w *world) image([]string) bool { return w.each("all", func(m *machine) { m.drive.takeImage() }) }
 
 // revert rolls back one node of three or more. That loses nothing if it reaches the others when it starts (disaster-recovery.md).
 func (w *world) revert(args []string) bool {
 	w.awaitBackground()
 	m := pick(w.nodes(args[0]))
 	if m == nil || w.rebuilding != nil || len(w.main.machines) < 3 || w.impaired ||
-		slices.ContainsFunc(w.main.machines, func(other *machine) bool { return other != m && !other.Running() }) || !m.Revert() {
+		slices.ContainsFunc(w.main.machines, func(other *machine) bool { return other != m && !other.Running() }) || !m.revert() {
 		return false
 	}
 	w.disturb()

@@ -8,8 +8,6 @@ import (
 	"net/http"
 	"strings"
 	"time"
-
-	"muster/cmd/internal/simulation/datacenter"
 )
 
 // upload is a file whose upload was acknowledged.
@@ -29,8 +27,8 @@ func (w *world) request(c *cluster, method, url, body string, header http.Header
 	if m == nil {
 		return nil, "", errNotTried
 	}
-	transport := &http.Transport{TLSClientConfig: w.Trust, DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
-		return w.Net.Host(datacenter.Workstation).Dial(ctx, m.IP+datacenter.HTTPSPort)
+	transport := &http.Transport{TLSClientConfig: w.trust, DisableKeepAlives: true, DialContext: func(ctx context.Context, _, _ string) (net.Conn, error) {
+		return w.Net.Host(workstation).Dial(ctx, m.Address+httpsPort)
 	}}
 	ctx, cancel := context.WithTimeout(context.Background(), clientTimeout)
 	defer cancel()
@@ -57,7 +55,7 @@ func (w *world) request(c *cluster, method, url, body string, header http.Header
 // upload stores a file by HTTP File Upload (XEP-0363).
 func (w *world) upload(args []string) bool {
 	d, content := w.online(args[0], args[1]), w.unique("content of file ")
-	reply, err := d.ask("get", "upload."+datacenter.Domain, fmt.Sprintf("<request xmlns='urn:xmpp:http:upload:0' filename='file.txt' size='%d'/>", len(content)))
+	reply, err := d.ask("get", "upload."+imDomain, fmt.Sprintf("<request xmlns='urn:xmpp:http:upload:0' filename='file.txt' size='%d'/>", len(content)))
 	if err != nil {
 		return false
 	}

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"time"
 
-	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/internal/jid"
 )
@@ -60,7 +60,7 @@ func (w *world) awaitRoom(room string, timeout time.Duration, holds func(rooms.R
 		}
 
 		var stored rooms.Room
-		err := m.Call(time.Second, func(_ context.Context, n *node.Node) error {
+		err := m.Call(time.Second, func(_ context.Context, n nodetest.Node) error {
 			stored, _ = rooms.Get(n.State(), jid.MustParse(room))
 			return nil
 		})

@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/modules"
-	"muster/cmd/internal/node"
-	"muster/cmd/internal/simulation/datacenter"
+	"muster/cmd/internal/nodetest"
 	roster "muster/feature/contacts/roster/state"
 	files "muster/feature/filetransfer/files/state"
 	groups "muster/feature/identity/groups/state"
@@ -28,13 +27,13 @@ var pastJIDTables = []string{
 	"blocking.", "archive.prefs", "archive.mentions", "pws.subscriptions", // lists of addresses that users and officers maintain
 }
 
-var modelJID = regexp.MustCompile(`(?:^|[^a-z0-9-])([a-z])@` + regexp.QuoteMeta(datacenter.Domain))
+var modelJID = regexp.MustCompile(`(?:^|[^a-z0-9-])([a-z])@` + regexp.QuoteMeta(imDomain))
 
 // checkHolders scans every table of the control log, and every message.
 func (w *world) checkHolders(report reporter) {
 	for _, c := range w.clusters() {
 		if m := w.balance(c, "scan"); m != nil {
-			_ = m.Call(20*time.Second, func(_ context.Context, n *node.Node) error { // checkReplicas reports a node that does not answer
+			_ = m.Call(20*time.Second, func(_ context.Context, n nodetest.Node) error { // checkReplicas reports a node that does not answer
 				w.checkRights(report, c, n.State())
 				w.checkMessageJIDs(report, c, n.MessageState())
 				return nil
@@ -93,7 +92,7 @@ func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte, free strin
 
 // checkMessageJIDs checks that a chat message names a JID's present holder only if that account sent it or was its recipient.
 func (w *world) checkMessageJIDs(report reporter, c *cluster, messages fsm.Reader) {
-	holder := func(j string) *account { return w.holder(strings.TrimSuffix(j, "@"+datacenter.Domain)) }
+	holder := func(j string) *account { return w.holder(strings.TrimSuffix(j, "@"+imDomain)) }
 	message.EachArchival(messages, 0, func(m *message.Archival) bool {
 		match := sentToken.FindSubmatch(m.XML)
 		if match == nil {

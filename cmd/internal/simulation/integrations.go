@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"muster/cmd/internal/callmanager"
-	"muster/cmd/internal/simulation/datacenter"
 )
 
 // integrations connect the main cluster to an external system on the workstation, and disconnect it again.
@@ -25,7 +24,7 @@ func (w *world) integrate(args []string) bool {
 func (o operator) synchronizeCUCM() bool {
 	const people, password = 6, "password of CUCM" // up to five users may leave without confirmation
 	name := o.w.unique("cucm")
-	server, err := callmanager.Listen(datacenter.Workstation+":8443", callmanager.Options{People: people, Prefix: name + "-", User: "muster", Password: password})
+	server, err := callmanager.Listen(workstation+":8443", callmanager.Options{People: people, Prefix: name + "-", User: "muster", Password: password})
 	if err != nil {
 		return false
 	}
@@ -66,8 +65,8 @@ func (o operator) synchronizeCUCM() bool {
 
 // notifySyslog has a syslog server as an alarm destination for a moment.
 func (o operator) notifySyslog() bool {
-	const address = datacenter.Workstation + ":601"
-	listener, err := o.w.Net.Host(datacenter.Workstation).Listen(address)
+	const address = workstation + ":601"
+	listener, err := o.w.Net.Host(workstation).Listen(address)
 	if err != nil {
 		return false
 	}
@@ -92,8 +91,8 @@ func (o operator) migrateSIPUser() bool {
 	var listed struct{ Changed int }
 	defer o.reset("sipfederation.routes")
 	defer o.reset("sipfederation.intradomain")
-	return o.set("sipfederation.routes", datacenter.Domain+"="+datacenter.Workstation+":5061") &&
-		o.set("sipfederation.intradomain", datacenter.Domain+"=advanced") && // routes only the listed users
+	return o.set("sipfederation.routes", imDomain+"="+workstation+":5061") &&
+		o.set("sipfederation.intradomain", imDomain+"=advanced") && // routes only the listed users
 		o.query("sipfederation.add-users", input{"addresses": []string{user}}, &listed) && listed.Changed == 1 &&
 		o.runRow("user.create", input{"jid": user, "password": o.w.unique("password-")})
 }

@@ -5,7 +5,7 @@ import (
 	"errors"
 	"time"
 
-	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/internal/fault"
 )
 
@@ -39,9 +39,9 @@ func (w *world) drain(args []string) bool {
 // lead transfers the leadership of both logs to a node.
 func (w *world) lead(args []string) bool {
 	var id uint32
-	w.each(args[0], func(m *machine) { m.Inspect(func(n *node.Node) { id = n.Identity().NodeID }) })
+	w.each(args[0], func(m *machine) { m.inspect(func(n nodetest.Node) { id = n.Identity().NodeID }) })
 	return id != 0 && w.strike("leader", func(m *machine) {
-		w.notef("leadership transfer: %v", m.Call(5*time.Second, func(ctx context.Context, n *node.Node) error {
+		w.notef("leadership transfer: %v", m.Call(5*time.Second, func(ctx context.Context, n nodetest.Node) error {
 			return errors.Join(n.Group().TransferLeadershipTo(ctx, id), n.Messages().TransferLeadershipTo(ctx, id))
 		}))
 	})
@@ -50,7 +50,7 @@ func (w *world) lead(args []string) bool {
 // snapshot compacts both logs.
 func (w *world) snapshot(args []string) bool {
 	return w.each(args[0], func(m *machine) {
-		w.notef("snapshot: %v", m.Call(5*time.Second, func(ctx context.Context, n *node.Node) error {
+		w.notef("snapshot: %v", m.Call(5*time.Second, func(ctx context.Context, n nodetest.Node) error {
 			return errors.Join(n.Group().Snapshot(ctx), n.Messages().Snapshot(ctx))
 		}))
 	})
@@ -67,7 +67,7 @@ func (w *world) joinNode(witness bool) error {
 	}
 	m := w.newMachine(w.main)
 	m.Witness = witness
-	if err := m.Join(member.Machine); err != nil {
+	if err := member.Admit(m.Host); err != nil {
 		w.notef("%s did not join: %v", m.Name, err)
 		if w.settle() { // the cluster may have admitted it
 			w.change(func() error { return w.removeNode(m) }, func(facts) {})
@@ -76,7 +76,7 @@ func (w *world) joinNode(witness bool) error {
 	}
 	w.disturb()
 	w.main.machines, w.rebuilding = append(w.main.machines, m), m
-	m.Start()
+	m.start()
 	return nil
 }
 
@@ -111,7 +111,7 @@ func (w *world) refill(args []string) bool {
 	}
 	w.awaitBackground()
 	w.shutDown(m)
-	err := m.Refill()
+	err := m.refill()
 	if w.notef("refill %s: %v", m.Name, err); err == nil {
 		w.rebuilding = m
 	}

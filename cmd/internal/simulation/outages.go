@@ -47,7 +47,7 @@ func (w *world) noteOutages(c *cluster) {
 	}
 }
 
-func (m *machine) slow() bool { return m.Busy() || m.diskIsFaulty() }
+func (m *machine) slow() bool { return m.isBusy() || m.diskIsFaulty() }
 
 // commitsSlowly reports whether every commit needs a slow machine.
 func (c *cluster) commitsSlowly() bool {
@@ -59,7 +59,7 @@ func (c *cluster) commitsSlowly() bool {
 // partitioned reports whether a machine has lost its link to a node that is in service.
 func (w *world) partitioned(m *machine) bool {
 	return slices.ContainsFunc(m.cluster.machines, func(other *machine) bool {
-		return (other.ready || other.leader) && (w.Net.IsCut(m.IP, other.IP) || w.Net.IsCut(other.IP, m.IP))
+		return (other.ready || other.leader) && (w.Net.IsCut(m.Address, other.Address) || w.Net.IsCut(other.Address, m.Address))
 	})
 }
 
@@ -138,7 +138,7 @@ func (w *world) shutDown(m *machine) {
 	}
 
 	w.disturb()
-	m.Stop()
+	m.stop()
 	m.stops.note()
 	w.disturb()
 }

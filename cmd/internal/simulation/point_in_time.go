@@ -5,7 +5,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/cmd/internal/simulation/datacenter"
 	"muster/internal/storage/backupfile"
 )
 
@@ -31,12 +30,12 @@ func (w *world) scheduleBackups([]string) bool {
 		return false
 	}
 	w.repository.scheduled = w.change(func() error {
-		for _, s := range [][2]string{{"backup.folder", datacenter.BackupFolder}, {"backup.log_interval", logInterval.String()}} {
+		for _, s := range [][2]string{{"backup.folder", backupFolder}, {"backup.log_interval", logInterval.String()}} {
 			if err := w.do(w.main, "settings.set", setting(s[0], s[1]), nil); err != nil {
 				return err
 			}
 		}
-		return w.do(w.main, "backup.passphrase", input{"passphrase": datacenter.Passphrase}, nil)
+		return w.do(w.main, "backup.passphrase", input{"passphrase": backupPassphrase}, nil)
 	}, func(facts) {})
 	w.repository.version = len(w.versions) - 1
 	return true
@@ -88,7 +87,7 @@ func (w *world) rewind([]string) bool {
 	w.notef("restore to %s", clock(to.second))
 	w.loseAllBut(nil)
 	m := w.newMachine(w.main)
-	if err := m.RestoreUntil(to.second); err != nil {
+	if err := m.restoreUntil(to.second); err != nil {
 		w.violate("loss.restore", "%s was listed as restorable: %v", clock(to.second), err)
 		return true
 	}

@@ -19,7 +19,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"muster/cmd/internal/simulation/datacenter"
+	"muster/cmd/internal/nodetest"
 	"muster/cmd/internal/simulation/overlay"
 	backupfile "muster/replication/backup"
 )
@@ -99,8 +99,9 @@ func TestChild(t *testing.T) {
 	check(t, json.Unmarshal(request, &j))
 	script, err := Parse(j.Script)
 	check(t, err)
-	unit, err := datacenter.ParseUnit(j.Unit)
+	unit, err := ParseUnit(j.Unit)
 	check(t, err)
+	nodetest.WithoutDNS()
 	cryptotest.SetGlobalRandom(t, script.Seed)
 	synctest.Test(t, func(t *testing.T) {
 		trace := bufio.NewWriter(os.Stderr)

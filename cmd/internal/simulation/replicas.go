@@ -7,7 +7,7 @@ import (
 	"strconv"
 	"time"
 
-	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 )
 
 // register is a setting whose values only rise, so that a stale read shows.
@@ -35,7 +35,7 @@ func (w *world) set([]string) bool {
 func (w *world) checkRegister(report reporter, m *machine) {
 	var out struct{ Value string }
 	least := w.register.confirmed
-	if m.CatchUp() != nil || m.Do("settings.get", input{"Name": registerSetting}, &out) != nil {
+	if m.catchUp() != nil || m.do("settings.get", input{"Name": registerSetting}, &out) != nil {
 		return
 	}
 	value, _ := strconv.Atoi(out.Value)
@@ -50,7 +50,7 @@ func (w *world) checkReplicas(report reporter) {
 	w.register.doubtful = false
 	w.each("all", func(m *machine) { w.checkRegister(report, m) })
 	for _, m := range w.machines() {
-		err := m.Call(20*time.Second, func(ctx context.Context, n *node.Node) error {
+		err := m.Call(20*time.Second, func(ctx context.Context, n nodetest.Node) error {
 			for _, g := range logsOf(n) {
 				if !g.IsLeader() {
 					continue

@@ -9,14 +9,13 @@ import (
 	"strings"
 	"time"
 
-	"muster/cmd/internal/simulation/datacenter"
 	"muster/internal/fault"
 )
 
-const roomDomain = "@conference." + datacenter.Domain
+const roomDomain = "@conference." + imDomain
 
 // peerRoom is an open room of the peer cluster. Users of the main cluster reach it at an alias.
-const peerRoom, peerRoomDomain = "p1", "@conference-peer." + datacenter.Domain
+const peerRoom, peerRoomDomain = "p1", "@conference-peer." + imDomain
 
 // roomRequest is the last presence that a session has sent to a room.
 type roomRequest struct {

@@ -10,7 +10,6 @@ import (
 	"sync"
 	"time"
 
-	"muster/cmd/internal/simulation/datacenter"
 	"muster/internal/security/certs"
 )
 
@@ -46,16 +45,16 @@ func (s *siem) text() string {
 
 // exportAudit sends a failed login to a SIEM, turns the export off, and checks that the numbers of the events have no gap.
 func (o operator) exportAudit() bool {
-	const address = datacenter.Workstation + ":6514"
+	const address = workstation + ":6514"
 	ca, err := certs.NewCA("siem", time.Now())
 	if err != nil {
 		return false
 	}
-	source, err := ca.IssueSource(time.Now(), datacenter.Workstation)
+	source, err := ca.IssueSource(time.Now(), workstation)
 	if err != nil {
 		return false
 	}
-	listener, err := o.w.Net.Host(datacenter.Workstation).Listen(address)
+	listener, err := o.w.Net.Host(workstation).Listen(address)
 	if err != nil {
 		return false
 	}

@@ -11,7 +11,7 @@ import (
 	"net"
 	"time"
 
-	"muster/cmd/internal/simulation/datacenter"
+	"muster/cmd/internal/nodetest"
 	"muster/internal/format/xmltree"
 )
 
@@ -39,11 +39,11 @@ type stream struct {
 func (w *world) dial(m *machine, c credentials, resource string) (*stream, error) {
 	w.serial++
 	ip := fmt.Sprintf("198.18.%d.%d", w.serial/250%250, 1+w.serial%250) // its own, so that no login limit applies
-	tcp, err := w.Net.Host(ip).Dial(context.Background(), m.IP+datacenter.ClientPort)
+	tcp, err := w.Net.Host(ip).Dial(context.Background(), m.Address+nodetest.ClientPort)
 	if err != nil {
 		return nil, err
 	}
-	s := &stream{w: w, cluster: m.cluster, label: fmt.Sprintf("%s/%s at %s", c.name, resource, m.Name), tcp: tcp, conn: tls.Client(tcp, w.Trust)}
+	s := &stream{w: w, cluster: m.cluster, label: fmt.Sprintf("%s/%s at %s", c.name, resource, m.Name), tcp: tcp, conn: tls.Client(tcp, w.trust)}
 	s.decoder = xml.NewDecoder(s.conn)
 	_ = tcp.SetDeadline(time.Now().Add(clientTimeout))
 	if err := s.authenticate(c); err != nil {
@@ -54,7 +54,7 @@ func (w *world) dial(m *machine, c credentials, resource string) (*stream, error
 }
 
 func (s *stream) authenticate(c credentials) error {
-	const header = "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0' to='" + datacenter.Domain + "'>"
+	const header = "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0' to='" + imDomain + "'>"
 	if _, err := s.negotiate(header, "features"); err != nil {
 		return err
 	}

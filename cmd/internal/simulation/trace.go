@@ -40,7 +40,7 @@ func (t *trace) WithAttrs(attrs []slog.Attr) slog.Handler {
 }
 
 func (t *trace) Handle(_ context.Context, r slog.Record) error {
-	if t.w.Ended() {
+	if p := t.w.current(); p != nil && p.Ended() {
 		return nil
 	}
 	attrs := slices.AppendSeq(slices.Clone(t.attrs), r.Attrs)

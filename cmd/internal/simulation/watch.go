@@ -5,7 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"muster/cmd/internal/node"
+	"muster/cmd/internal/nodetest"
 	"muster/fsm/fsmpb"
 	"muster/internal/jid"
 	"muster/log"
@@ -28,12 +28,12 @@ const quorumLoss = 1500 * time.Millisecond
 func (c *cluster) hasQuorum() bool {
 	const leastFreeMiB = 128 // half of disk.reserve
 	writing := filter(c.machines, func(m *machine) bool {
-		return m.Running() && !m.Disk.Stalled && (m.Disk.FreeMiB == 0 || m.Disk.FreeMiB >= leastFreeMiB)
+		return m.Running() && !m.Disk().Stalled && (m.Disk().FreeMiB == 0 || m.Disk().FreeMiB >= leastFreeMiB)
 	})
 	return 2*len(writing) > len(c.machines) && slices.ContainsFunc(writing, func(m *machine) bool { return m.leader })
 }
 
-func logsOf(n *node.Node) [2]*replication.Group {
+func logsOf(n nodetest.Node) [2]*replication.Group {
 	return [2]*replication.Group{n.Group(), n.Messages()}
 }
 
@@ -64,16 +64,16 @@ func (w *world) observe() {
 	steady := !w.impaired
 	for _, c := range w.clusters() {
 		for _, m := range c.machines {
-			if m.ready, m.reason = m.Ready(); m.ready && m.joined.IsZero() {
+			if m.ready, m.reason = m.health(); m.ready && m.joined.IsZero() {
 				m.joined = time.Now()
 			}
 			m.leader = false
-			m.Inspect(func(n *node.Node) { w.observeNode(c, m, n) })
-			steady = steady && (m.ready || m.leaving || !m.Enabled() && !m.Running())
+			m.inspect(func(n nodetest.Node) { w.observeNode(c, m, n) })
+			steady = steady && (m.ready || m.leaving || !m.enabled && !m.Running())
 			if m.diskIsFaulty() {
 				w.diskFault = time.Now()
 			}
-			if m.Busy() {
+			if m.isBusy() {
 				w.shortage = time.Now()
 			}
 		}
@@ -101,7 +101,7 @@ func (w *world) observe() {
 	}
 }
 
-func (w *world) observeNode(c *cluster, m *machine, n *node.Node) {
+func (w *world) observeNode(c *cluster, m *machine, n nodetest.Node) {
 	m.leader = n.Group().IsLeader()
 	for i, g := range logsOf(n) {
 		m.applied[i], c.committed[i] = g.Applied(), max(c.committed[i], g.Commit())
@@ -139,7 +139,7 @@ func (w *world) countKinds(record []byte) {
 }
 
 // checkHomes checks that no two nodes are an account's home node in the same epoch.
-func (w *world) checkHomes(c *cluster, m *machine, n *node.Node) {
+func (w *world) checkHomes(c *cluster, m *machine, n nodetest.Node) {
 	for _, a := range filter(w.accounts, w.facts().enabled) {
 		if home, ok := n.Router().HomeOf(jid.MustParse(w.jid(a))); ok && w.clusterOf(a) == c && home.Node == n.Identity().NodeID && home.Epoch != 0 {
 			key := fmt.Sprintf("account %d in epoch %d", a.number, home.Epoch)

@@ -10,8 +10,6 @@ import (
 	"time"
 
 	"github.com/pquerna/otp/totp"
-
-	"muster/cmd/internal/simulation/datacenter"
 )
 
 // webReply is an HTTP response. It is empty after a failure or an error status.
@@ -40,7 +38,7 @@ func (o operator) web(method, path, body string, fields ...string) webReply {
 		header.Set(field[0], field[1])
 	}
 	time.Sleep(localLag) // the previous request may have gone to another node
-	response, content, err := o.w.request(o.c, method, "https://"+datacenter.Domain+datacenter.HTTPSPort+path, body, header)
+	response, content, err := o.w.request(o.c, method, "https://"+imDomain+httpsPort+path, body, header)
 	if err != nil {
 		o.w.notef("result: %v", err)
 		return webReply{}
@@ -104,7 +102,7 @@ func (o operator) jabberSession(c credentials) func() bool {
 // Its endpoint is down.
 func (o operator) pwsSession(c credentials) func() bool {
 	var created struct{ Application, Password string }
-	if !o.set("pws.enabled", "true") || !o.set("pws.callback_networks", datacenter.Workstation) ||
+	if !o.set("pws.enabled", "true") || !o.set("pws.callback_networks", workstation) ||
 		!o.query("application.create", input{"application": o.w.unique("crm")}, &created) {
 		return nil
 	}
@@ -121,7 +119,7 @@ func (o operator) pwsSession(c credentials) func() bool {
 	for _, name := range aName.values {
 		contacts += "<contact contactURI='" + userJID(name) + "'/>"
 	}
-	endpoint := rest("POST", "/endpoints", application, "<endpoint><url>http://"+datacenter.Workstation+":8080/</url></endpoint>").header.Get("Location")
+	endpoint := rest("POST", "/endpoints", application, "<endpoint><url>http://"+workstation+":8080/</url></endpoint>").header.Get("Location")
 	if !rest("POST", user+"/subscriptions", key, "<subscription><contactsList>"+contacts+"</contactsList>"+
 		"<subscriptionType>PRESENCE_NOTIFICATION</subscriptionType><endPointID>"+path.Base(endpoint)+"</endPointID></subscription>").ok() {
 		return nil

@@ -1,7 +1,8 @@
 // Package simulation plays scripts of user actions, administration and faults on real nodes, and compares what clients
 // and administrators see with a model of accounts. docs/simulation.md describes the scripts and the invariants.
 //
-// Callers: its own tests, which play each script in a new process. Like package datacenter, it has no locks.
+// Callers: its own tests, which play each script in a new process. It requires the runtime of package overlay, in
+// which goroutines switch only when they block, so it has no locks.
 package simulation
 
 import (
@@ -14,8 +15,6 @@ import (
 	"strings"
 	"testing/synctest"
 	"time"
-
-	"muster/cmd/internal/simulation/datacenter"
 )
 
 // Violation is a broken invariant.
@@ -46,7 +45,7 @@ const stepLimit = 20 * time.Minute
 
 // world is one run.
 type world struct {
-	*datacenter.Datacenter
+	*datacenter
 	model
 	disruption
 	featureState
@@ -70,16 +69,16 @@ type world struct {
 	register   register
 }
 
-// Play runs a script and passes the result to done, which must end the process: the nodes are still running. The
-// requirements of datacenter.New apply.
-func Play(script Script, unit datacenter.Unit, traceTo io.Writer, done func(Result)) {
+// Play runs a script and passes the result to done, which must end the process: the nodes are still running. Call
+// it in a testing/synctest bubble, after nodetest.WithoutDNS and with an empty working directory.
+func Play(script Script, unit Unit, traceTo io.Writer, done func(Result)) {
 	time.Sleep(time.Until(epoch))
 	w := &world{model: newModel(), choices: map[string]int{}, senders: map[string]*session{},
 		result: Result{Played: script, Kinds: map[string]int{}, Counts: map[string]int{}}}
 	w.result.Played.Steps = nil
 	w.trace = newTrace(w, traceTo)
 	slog.SetDefault(slog.New(w.trace))
-	w.Datacenter = datacenter.New(script.Seed, unit, slog.Default())
+	w.datacenter = newDatacenter(script.Seed, unit, slog.Default())
 	go collectGarbage()
 	w.install(script)
 	for _, step := range script.Steps {
@@ -170,7 +169,7 @@ func filter[T any](all []T, keep func(T) bool) []T {
 	return slices.DeleteFunc(slices.Clone(all), func(one T) bool { return !keep(one) })
 }
 
-func userJID(name string) string { return name + "@" + datacenter.Domain }
+func userJID(name string) string { return name + "@" + imDomain }
 
 func bare(jid string) string {
 	jid, _, _ = strings.Cut(jid, "/")

@@ -5,7 +5,7 @@
 // A partition behaves like TCP over a dead link: written bytes are buffered and arrive when the link heals, unless an
 // end gives up first. A reset closes both ends of a connection immediately, as when a process is killed.
 //
-// Callers: cmd/internal/simnode, cmd/internal/simulation and the tests of the packages that take a Network.
+// Callers: cmd/internal/nodetest, cmd/internal/simulation and the tests of the packages that take a Network.
 package simnet
 
 import (

@@ -1,6 +1,7 @@
-package simnode
+package nodetest
 
 import (
+	"context"
 	"time"
 
 	"muster/fsm"
@@ -11,23 +12,40 @@ import (
 func (c *Cluster) Verify() {
 	c.t.Helper()
 	c.Heal()
-	for _, h := range c.Hosts() {
-		h.Start()
-	}
-	c.Until("all nodes serve", 30*time.Second, c.allReady)
+	c.startAll(30 * time.Second)
 	time.Sleep(10 * time.Second) // for leadership transfers and fallbacks
 	c.converge(10 * time.Second)
 	c.checkTables()
-	for _, text := range c.Trace.panics() {
+	for _, text := range c.mesh.trace.recovered() {
 		c.t.Errorf("a node recovered from a panic: %s", text)
 	}
+}
+
+// converge waits until all running nodes have applied what the leader has committed.
+func (c *Cluster) converge(most time.Duration) {
+	c.t.Helper()
+	c.Until("equal indexes", most, func() bool {
+		indexes := map[uint64]bool{}
+		for _, h := range c.Hosts() {
+			n := h.Node()
+			if n == nil {
+				continue
+			}
+			applied := n.State().Applied()
+			if n.Group().Commit() > applied || n.Messages().Commit() > n.MessageState().Applied() {
+				return false
+			}
+			indexes[applied] = true
+		}
+		return len(indexes) == 1 && c.Leader() != nil
+	})
 }
 
 // checkTables compares the nodes' tables at one index, and each node's tables with its own digests.
 func (c *Cluster) checkTables() {
 	n := c.Leader().Node()
 	for _, g := range []*replication.Group{n.Group(), n.Messages()} {
-		ctx, cancel := within(20 * time.Second)
+		ctx, cancel := context.WithTimeout(c.t.Context(), CommandTimeout)
 		report, err := g.CompareDigests(ctx)
 		cancel()
 		switch {

@@ -1,4 +1,4 @@
-package datacenter
+package simulation
 
 import (
 	"fmt"
@@ -7,25 +7,82 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
-	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
-	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
+
+	"muster/cmd/internal/node/options"
+	"muster/cmd/internal/nodetest"
+	"muster/replication"
 )
 
-// Disk is the condition of a machine's storage. The zero value is healthy.
-type Disk struct {
-	Stalled bool          // no fsync returns
-	Latency time.Duration // of each fsync
-	FreeMiB uint64        // reported free space; 0: plenty
+// drive is a nodetest.Storage with real files, on which the CLI's commands work. It needs the runtime overlay: no
+// goroutine may write during a copy, and time must pass while Pebble holds a mutex during an fsync.
+type drive struct {
+	host    *nodetest.Host
+	dir     string // changes when a process ends, so that its remaining goroutines cannot write to the disk
+	dirs    int
+	image   string  // directory of the last VM snapshot
+	mounted *volume // nil while no node runs
 }
 
-// volume is one process's file system. It applies the machine's Disk and tracks what a power failure can lose.
+func newDrive(host *nodetest.Host) *drive {
+	d := &drive{host: host}
+	d.use(d.newDir())
+	must(os.MkdirAll(d.dir, 0o700))
+	return d
+}
+
+func (d *drive) newDir() string {
+	d.dirs++
+	return fmt.Sprintf("%s/%d", d.host.Address, d.dirs)
+}
+
+func (d *drive) use(dir string) {
+	d.dir, d.host.Data = dir, filepath.Join(dir, "data")
+}
+
+func (d *drive) Mount(p *nodetest.Process, o *options.Options) {
+	d.mounted = &volume{FS: vfs.Default, p: p, dir: d.dir}
+	path := filepath.Join(replication.LogDir(d.host.Data, replication.ControlLog), "log.db")
+	o.FS = d.mounted
+	o.Logs = func(name string) options.LogStore {
+		if name != replication.ControlLog { // only bbolt does not use a vfs.FS
+			return nil
+		}
+		bolt, err := raftboltdb.New(raftboltdb.Options{Path: path, NoSync: true, MsgpackUseNewTimeFormat: true})
+		must(err)
+		return p.Log(name, bolt)
+	}
+}
+
+func (d *drive) Crash(keep int) {
+	d.use(d.newDir())
+	d.mounted.copyTo(d.dir, keep)
+	d.mounted = nil
+}
+
+// takeImage takes a VM snapshot.
+func (d *drive) takeImage() {
+	d.image = d.newDir()
+	if d.mounted != nil {
+		d.mounted.copyTo(d.image, 0)
+	} else {
+		copyDir(d.image, d.dir)
+	}
+}
+
+func (d *drive) restoreImage() {
+	d.use(d.newDir())
+	copyDir(d.dir, d.image)
+}
+
+// volume is one process's file system. It applies the host's Disk and tracks what a power failure can lose.
 // Renames, deletions and the files that the product writes through package os are durable at once.
 type volume struct {
 	vfs.FS
-	p       *process
+	p       *nodetest.Process
+	dir     string
 	written []*durability
 }
 
@@ -47,13 +104,7 @@ func (v *volume) find(info fs.FileInfo) *durability {
 	return nil
 }
 
-func (v *volume) fsync() {
-	disk := &v.p.machine.Disk
-	time.Sleep(disk.Latency)
-	for disk.Stalled && !v.p.dead {
-		time.Sleep(50 * time.Millisecond)
-	}
-}
+func (v *volume) fsync() { v.p.Sync("") }
 
 func (v *volume) Create(name string, category vfs.DiskWriteCategory) (vfs.File, error) {
 	f, err := v.FS.Create(name, category)
@@ -64,7 +115,7 @@ func (v *volume) Create(name string, category vfs.DiskWriteCategory) (vfs.File, 
 	must(err)
 	d := &durability{info: info, path: filepath.Clean(name)}
 	v.written = append(v.written, d)
-	must(os.Link(name, fmt.Sprintf("pinned-%d-%d", v.p.clock, len(v.written)))) // or a later file could get its inode number
+	must(os.Link(name, fmt.Sprintf("%s.pinned-%d", v.dir, len(v.written)))) // or a later file could get its inode number
 	return v.track(f, d), nil
 }
 
@@ -118,7 +169,7 @@ func (v *volume) List(dir string) ([]string, error) {
 
 func (v *volume) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	const size = 100 << 30
-	free := v.p.machine.Disk.FreeMiB << 20
+	free := v.p.Host.Disk().FreeMiB << 20
 	if free == 0 {
 		free = size / 2
 	}
@@ -127,7 +178,7 @@ func (v *volume) GetDiskUsage(string) (vfs.DiskUsage, error) {
 
 // copyTo copies the volume as a power failure leaves it: each unsynchronized part survives with a chance of keep percent.
 func (v *volume) copyTo(to string, keep int) {
-	from := v.p.dir
+	from := v.dir
 	copyDir(to, from)
 	must(filepath.Walk(from, func(path string, info fs.FileInfo, err error) error {
 		if err != nil {
@@ -157,24 +208,3 @@ func (f file) Sync() error                  { f.fsync(); return nil }
 func (f file) SyncData() error              { return f.Sync() }
 func (file) SyncTo(int64) (bool, error)     { return false, nil }
 func (file) Preallocate(int64, int64) error { return nil }
-
-// controlLog applies the machine's Disk to bbolt, which does not use a vfs.FS.
-type controlLog struct {
-	*raftboltdb.BoltStore
-	v *volume
-}
-
-func (l *controlLog) StoreLogs(logs []*raft.Log) error {
-	l.v.fsync()
-	return l.BoltStore.StoreLogs(logs)
-}
-
-func (l *controlLog) DeleteRange(first, last uint64) error {
-	l.v.fsync()
-	return l.BoltStore.DeleteRange(first, last)
-}
-
-func (l *controlLog) Set(key, value []byte) error {
-	l.v.fsync()
-	return l.BoltStore.Set(key, value)
-}
