@@ -314,7 +314,7 @@ func TestHooks(t *testing.T) {
 		p.ID = "mine"
 		alice.send(p)
 		check("out mine")
-		if g.nodes[1].hot.Online(addr("alice")) {
+		if g.nodes[1].Presence.Online(addr("alice")) {
 			t.Error("a presence that a feature handles was published")
 		}
 		for _, id := range []string{"mine", "default"} {

@@ -108,7 +108,7 @@ func TestPublishedDuringIsolation(t *testing.T) {
 				n2.r.LeaderContact(0)
 				time.Sleep(time.Second)
 				for id, n := range g.nodes {
-					if row, ok := n.hot.Row(addr("bob"), "b"); ok != tc.row || row.Priority != tc.priority {
+					if row, ok := n.Presence.Row(addr("bob"), "b"); ok != tc.row || row.Priority != tc.priority {
 						t.Errorf("on node %d there is a row: %v, of priority %d", id, ok, row.Priority)
 					}
 				}
@@ -157,7 +157,7 @@ func TestUpdatesDelayedAcrossTwoMoves(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		got := slices.DeleteFunc(alice.take(), func(s string) bool { return strings.HasPrefix(s, "message error") })
 		at := g.nodes[1].r.actors.get(addr("alice")).find("a")
-		row, _ := g.nodes[2].hot.Row(addr("alice"), "a")
+		row, _ := g.nodes[2].Presence.Row(addr("alice"), "a")
 		if !slices.Equal(got, []string{"message chat bob/b late"}) || row.Priority != 2 || at.Priority != 2 || at.Attr("k") != "new" || alice.s.Attr("k") != "new" {
 			t.Errorf("the client received %q; priority %d, at the home %d; mark %q, at the home %q", got, row.Priority, at.Priority, alice.s.Attr("k"), at.Attr("k"))
 		}

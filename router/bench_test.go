@@ -178,7 +178,7 @@ func BenchmarkIdleSession(b *testing.B) {
 			benchBind(b, g.nodes[1].r, name, &n)
 		}
 		wg.Wait()
-		for g.nodes[1].hot.Count() < sessions {
+		for g.nodes[1].Presence.Count() < sessions {
 			time.Sleep(time.Millisecond)
 		}
 		time.Sleep(100 * time.Millisecond)

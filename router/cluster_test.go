@@ -10,7 +10,6 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/log"
 	"muster/router/frame"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -40,7 +39,7 @@ func TestAcrossNodes(t *testing.T) {
 		alice.s.End(true, nil)
 		bob.want("presence unavailable alice/a ")
 		for id, n := range g.nodes {
-			if c := n.hot.Count(); c != 1 {
+			if c := n.Presence.Count(); c != 1 {
 				t.Errorf("node %d has %d rows", id, c)
 			}
 		}
@@ -275,7 +274,7 @@ func TestAheadOfTheLog(t *testing.T) {
 		bob := g.online(3, "bob/b")
 		g.kill(2)
 		g.down(2)
-		g.nodes[3].lagging.Store(true)
+		g.nodes[3].Control.Lag()
 		g.start(2)
 		time.Sleep(5 * time.Second)
 		alice := g.online(2, name+"/a")
@@ -288,8 +287,7 @@ func TestAheadOfTheLog(t *testing.T) {
 		if n := g.nodes[3].r.Stats().LinkResets; n != resets {
 			t.Errorf("the channel was reset %d times", n-resets)
 		}
-		g.nodes[3].lagging.Store(false)
-		g.nodes[3].catchUp()
+		g.nodes[3].Control.CatchUp()
 		time.Sleep(time.Second)
 		bob.message(name, "2")
 		alice.want("message chat bob/b 2")
@@ -304,7 +302,7 @@ func TestAttachedTooLate(t *testing.T) {
 		time.Sleep(time.Second)
 		bob := g.online(1, "bob/b")
 		g.online(1, "alice/a")
-		n1, inc := g.nodes[1].r, g.nodes[2].inc
+		n1, inc := g.nodes[1].r, g.nodes[2].Incarnation()
 		g.kill(2)
 		g.down(2)
 		synctest.Wait()
@@ -449,7 +447,7 @@ func TestMovedAndBackUnseen(t *testing.T) {
 		alice, bob := g.online(3, "alice/a"), g.online(3, "bob/b")
 		alice.take()
 		n3 := g.nodes[3]
-		n3.lagging.Store(true)
+		n3.Control.Lag()
 		g.must(cluster.AssignEntry([]string{"alice@" + testDomain}, 2))
 		synctest.Wait()
 		g.must(cluster.AssignEntry([]string{"alice@" + testDomain}, 1))
@@ -472,15 +470,14 @@ func TestLaggingNode(t *testing.T) {
 		time.Sleep(time.Second)
 		alice, bob := g.online(2, "alice/a"), g.online(3, "bob/b")
 		alice.take()
-		g.nodes[2].lagging.Store(true) // node 2 does not learn yet that it is the home
+		g.nodes[2].Control.Lag() // node 2 does not learn yet that it is the home
 		g.must(cluster.AssignEntry([]string{"alice@" + testDomain}, 2))
 		for i := range 5 {
 			bob.message("alice", fmt.Sprint(i))
 		}
 		synctest.Wait()
 		bob.want()
-		g.nodes[2].lagging.Store(false)
-		g.nodes[2].catchUp()
+		g.nodes[2].Control.CatchUp()
 		alice.want("message chat bob/b 0", "message chat bob/b 1", "message chat bob/b 2", "message chat bob/b 3", "message chat bob/b 4")
 	})
 }
@@ -491,7 +488,7 @@ func TestCPUShortageExtendsTheIsolationGrace(t *testing.T) {
 		n.r.SetPatience(4)
 		n.r.LeaderContact(time.Hour)
 
-		time.Sleep(4*settingGrace.Get(n.machine, 1) - time.Second)
+		time.Sleep(4*settingGrace.Get(n.Control.M, 1) - time.Second)
 		if c.ended() != "" {
 			g.t.Errorf("the session ended early with %q", c.ended())
 		}
@@ -516,7 +513,7 @@ func TestIsolatedNode(t *testing.T) {
 		alice.take()
 		bob.take()
 		n3 := g.nodes[3]
-		n3.lagging.Store(true)
+		n3.Control.Lag()
 		g.net.Partition([]string{"n1", "n2"}, []string{"n3"})
 		n3.r.LeaderContact(IsolationAfter + time.Millisecond)
 		synctest.Wait()
@@ -537,7 +534,7 @@ func TestIsolatedNode(t *testing.T) {
 		g.down(3)
 		alice.want("presence unavailable bob/b ")
 
-		time.Sleep(settingGrace.Get(n3.machine, 3) + time.Second)
+		time.Sleep(settingGrace.Get(n3.Control.M, 3) + time.Second)
 		for _, c := range []*client{bob, carol, dave} {
 			if c.ended() != stanza.StreamSystemShutdown {
 				t.Errorf("%s ended with %q", c.name, c.ended())
@@ -550,8 +547,7 @@ func TestIsolatedNode(t *testing.T) {
 		}
 
 		g.net.HealAll()
-		n3.lagging.Store(false)
-		n3.catchUp()
+		n3.Control.CatchUp()
 		n3.r.LeaderContact(0)
 		synctest.Wait()
 		if n3.fenced != 1 {
@@ -559,7 +555,7 @@ func TestIsolatedNode(t *testing.T) {
 		}
 		again.message("alice", "2")
 		again.want("message error alice 2 resource-constraint")
-		n3.inc = cluster.IncarnationResult(g.must(cluster.StartEntry(3, "test", log.NewestVersion)).Value)
+		n3.Announce("test")
 		time.Sleep(5 * time.Second)
 		alice.want("presence - bob/again ")
 		again.message("alice", "3")

@@ -167,8 +167,8 @@ func TestSessionEnd(t *testing.T) {
 			}
 		}
 		for _, n := range g.nodes {
-			if st := n.r.Stats(); n.id == 2 && st.Sessions != 0 || st.Rows != 1 {
-				t.Errorf("node %d: %d sessions, %d rows", n.id, st.Sessions, st.Rows)
+			if st := n.r.Stats(); n.ID == 2 && st.Sessions != 0 || st.Rows != 1 {
+				t.Errorf("node %d: %d sessions, %d rows", n.ID, st.Sessions, st.Rows)
 			}
 		}
 	})

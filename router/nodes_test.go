@@ -23,7 +23,7 @@ func TestStartDeclaredDown(t *testing.T) {
 		n2 := g.nodes[2]
 		g.down(2)
 		alice.want("presence unavailable bob/b ")
-		next := uint64(len(g.records) + 1) // the start's index is the incarnation
+		next := uint64(len(g.Control.Records()) + 1) // the start's index is the incarnation
 		g.must(cluster.StartEntry(2, "test", log.NewestVersion), cluster.DownEntry(2, next))
 		synctest.Wait()
 		if n2.fenced != 2 {
@@ -50,11 +50,11 @@ func TestStartUnseen(t *testing.T) {
 		g.online(2, "bob/b")
 		alice.want("presence - bob/b ")
 		n1, n2 := g.nodes[1], g.nodes[2]
-		n1.lagging.Store(true)
-		n2.inc = cluster.IncarnationResult(g.must(cluster.StartEntry(2, "test", log.NewestVersion)).Value)
+		n1.Control.Lag()
+		n2.Announce("test")
 		time.Sleep(time.Second)
-		if row, _ := n1.hot.Row(addr("bob"), "b"); row.Incarnation != n2.inc {
-			t.Fatalf("node 1 has a row of incarnation %d, not of %d", row.Incarnation, n2.inc)
+		if row, _ := n1.Presence.Row(addr("bob"), "b"); row.Incarnation != n2.Incarnation() {
+			t.Fatalf("node 1 has a row of incarnation %d, not of %d", row.Incarnation, n2.Incarnation())
 		}
 		alice.take()
 		g.down(2)
@@ -72,7 +72,7 @@ func TestRestartAheadOfTheLog(t *testing.T) {
 				n := g.nodes[other]
 				connected := func() bool { return n.r.links.Peers()[0].Connected }
 
-				n.lagging.Store(true)
+				n.Control.Lag()
 				g.kill(restarted)
 				g.start(restarted)
 				time.Sleep(lag)
@@ -80,8 +80,7 @@ func TestRestartAheadOfTheLog(t *testing.T) {
 					t.Errorf("after %v, node %d is connected ahead of the log: %t", lag, restarted, !early)
 				}
 
-				n.lagging.Store(false)
-				n.catchUp()
+				n.Control.CatchUp()
 				time.Sleep(time.Second)
 				if !connected() {
 					t.Errorf("after %v, node %d does not connect", lag, restarted)

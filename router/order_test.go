@@ -73,7 +73,7 @@ func TestRouteChange(t *testing.T) {
 		bob := g.online(2, "bob/b")
 		time.Sleep(time.Second)
 		bob.take()
-		g.nodes[2].lagging.Store(true)
+		g.nodes[2].Control.Lag()
 		change := g.must(config.AddDomainEntry("new.test"))
 		report := func(id string, index uint64) {
 			g.nodes[1].r.Active(addr("alice"), func(c *Ctx) {
@@ -85,8 +85,7 @@ func TestRouteChange(t *testing.T) {
 		report("of this one", change.Index)
 		time.Sleep(time.Second)
 		bob.want()
-		g.nodes[2].lagging.Store(false)
-		g.nodes[2].catchUp()
+		g.nodes[2].Control.CatchUp()
 		bob.want("message chat alice/a of this one")
 	})
 }

@@ -148,7 +148,7 @@ func TestResumedUnseen(t *testing.T) {
 	withRecord(t, func(g *rig, bob *client) {
 		first := g.resume(2, 99)
 		n1 := g.nodes[1]
-		n1.lagging.Store(true)
+		n1.Control.Lag()
 		g.must(cluster.AssignEntry([]string{"alice@" + testDomain}, 3))
 		synctest.Wait()
 		second := g.resume(3, 99)

@@ -2,9 +2,7 @@ package router
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"net"
 	"os"
 	"slices"
 	"strconv"
@@ -15,52 +13,37 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
-
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/fsm/fsmtest"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/testutil/simnet"
 	"muster/log"
 	"muster/router/presencestore"
+	"muster/router/routertest"
 	"muster/router/stanza"
 )
 
 const testDomain = "example.com"
 
-// rig is a simulated cluster of routers without Raft: a simulated network, and one shared log that every node applies
-// unless it is partitioned.
+// rig is a cluster of routers without Raft.
 type rig struct {
-	t       testing.TB
-	net     *simnet.Net
-	mu      sync.Mutex // one record at a time
-	records [][]byte
-	nodes   map[uint32]*testNode
-	fans    map[jid.JID][]jid.JID // who watches whose presence
+	*routertest.Cluster
+	t     testing.TB
+	net   *simnet.Net
+	nodes map[uint32]*testNode
+	fans  map[jid.JID][]jid.JID // who watches whose presence
 }
 
 // testNode is one node of a rig.
 type testNode struct {
-	rig     *rig
-	id      uint32
-	mu      sync.Mutex // one apply at a time
-	machine *fsm.Machine
-	live    *config.Live
-	fs      *vfs.MemFS
-	db      *pebble.DB
-	hot     *presencestore.Store
-	r       *Router
-	ln      net.Listener
-	lagging atomic.Bool // does not get new records
-	dead    atomic.Bool
-	inc     uint64
-	fenced  int
-	extra   []Feature
+	*routertest.Node
+	r      *Router
+	dead   atomic.Bool // its router gets no changes
+	fenced int
+	extra  []Feature
 }
 
 // simulate runs fn in a synctest bubble with a cluster of n nodes.
@@ -75,16 +58,20 @@ func simulate(t *testing.T, n int, fn func(g *rig)) {
 
 func newRig(t testing.TB, n int, features ...Feature) *rig {
 	t.Helper()
-	g := &rig{t: t, net: simnet.New(1), nodes: map[uint32]*testNode{}, fans: map[jid.JID][]jid.JID{}}
-	g.addNode(1, features...)
-	g.must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
-	for id := uint32(2); id <= uint32(n); id++ {
-		g.addNode(id, features...)
-		token := cluster.HashToken([]byte{byte(id)})
-		g.must(cluster.TokenEntry(token, time.Now().Add(time.Hour)))
-		name := fmt.Sprintf("n%d", id)
-		g.must(cluster.JoinEntry(token, cluster.Member{Name: name, ClusterAddr: name + ":1", NewestVersion: log.NewestVersion}))
+	c := routertest.New(t, []fsm.Module{cluster.Module(), config.Module(), user.Module()}, nil)
+	g := &rig{Cluster: c, t: t, net: c.Net, nodes: map[uint32]*testNode{}, fans: map[jid.JID][]jid.JID{}}
+	for id := uint32(1); id <= uint32(n); id++ {
+		node := &testNode{Node: c.NewNode(id), extra: features}
+		node.dead.Store(true)
+		node.Control.M.OnApply(func(index uint64, changes []fsm.Change) {
+			if !node.dead.Load() {
+				node.r.Changes(index, changes)
+			}
+		})
+		g.nodes[id] = node
 	}
+
+	c.Create(0, uint32(n))
 	g.must(config.AddDomainEntry(testDomain))
 	for id := uint32(1); id <= uint32(n); id++ {
 		g.start(id)
@@ -92,119 +79,41 @@ func newRig(t testing.TB, n int, features ...Feature) *rig {
 	return g
 }
 
-func (g *rig) addNode(id uint32, features ...Feature) *testNode {
-	n := &testNode{rig: g, id: id, extra: features, fs: vfs.NewMem()}
-	g.nodes[id] = n
-	n.newMachine()
-	return n
-}
-
-func (n *testNode) newMachine() {
-	m, err := fsm.New(fsmtest.NewStore(), log.Control, cluster.Module(), config.Module(), user.Module())
-	if err != nil {
-		n.rig.t.Fatal(err)
-	}
-	n.machine = m
-	m.OnApply(func(index uint64, changes []fsm.Change) {
-		if n.live != nil {
-			n.live.Update(changes)
-		}
-		if n.r != nil && !n.dead.Load() {
-			n.r.Changes(index, changes)
-		}
-	})
-	n.catchUp()
-	n.live = config.NewLive(m, n.id)
-}
-
-// catchUp applies the outstanding log records.
-func (n *testNode) catchUp() {
-	n.mu.Lock()
-	defer n.mu.Unlock()
-	for i, record := range n.rig.records {
-		if index := uint64(i + 1); index > n.machine.Applied() {
-			n.machine.Apply(index, record)
-		}
-	}
-}
-
 // catchUpBySnapshot updates a lagging node as a snapshot would: its router sees the final state but no individual
 // changes.
 func (n *testNode) catchUpBySnapshot() {
-	n.lagging.Store(false)
 	n.dead.Store(true)
-	n.catchUp()
+	n.Control.CatchUp()
 	n.dead.Store(false)
 	n.r.Reload()
 }
 
-// apply writes entries as one record and applies it on every node that is not lagging.
-func (g *rig) apply(entries ...*log.Entry) []fsm.Result {
-	for _, e := range entries {
-		if e.Time.IsZero() {
-			e.Time = time.Now()
-		}
-	}
-	record, err := log.Encode(entries)
-	if err != nil {
-		g.t.Fatal(err)
-	}
-	g.mu.Lock()
-	defer g.mu.Unlock()
-	g.records = append(g.records, record)
-	var results []fsm.Result
-	for _, n := range g.nodes {
-		if n.lagging.Load() || n.dead.Load() {
-			continue
-		}
-		n.mu.Lock()
-		results = n.machine.Apply(uint64(len(g.records)), record)
-		n.mu.Unlock()
-	}
-	return results
-}
-
 func (g *rig) must(entries ...*log.Entry) fsm.Result {
 	g.t.Helper()
-	var last fsm.Result
-	for _, res := range g.apply(entries...) {
-		if last = res; res.Err != nil {
-			g.t.Fatal(res.Err)
-		}
-	}
-	return last
+	return g.Control.Must(entries...)
 }
 
 // start starts a node's process: a new incarnation.
 func (g *rig) start(id uint32) *testNode {
 	g.t.Helper()
 	n := g.nodes[id]
-	if n.dead.Load() {
+	if n.r != nil {
 		settleBubble() // let the previous incarnation's goroutines finish
-		n.dead.Store(false)
-		n.r = nil
-		n.newMachine()
 	}
-	n.inc = cluster.IncarnationResult(g.must(cluster.StartEntry(id, "test", log.NewestVersion)).Value)
+	n.Announce("test")
+	n.Open()
+
 	var err error
-	if n.db, err = pebble.Open("hot", &pebble.Options{FS: n.fs, Logger: quietLogger{}}); err != nil {
-		g.t.Fatal(err)
-	}
-	if n.hot, err = presencestore.Open(presencestore.Options{DB: n.db, Self: id}); err != nil {
-		g.t.Fatal(err)
-	}
-	host := fmt.Sprintf("n%d", id)
-	if n.ln, err = g.net.Host(host).Listen(host + ":1"); err != nil {
-		g.t.Fatal(err)
-	}
 	n.r, err = New(Options{
-		NodeID: id, State: n.machine, Live: n.live, Proposer: n, Mesh: n, PresenceStore: n.hot,
-		Features: append([]Feature{&watching{rig: g}}, n.extra...), Incarnation: func() uint64 { return n.inc },
+		NodeID: id, State: n.Control.M, Live: n.Live, Proposer: n, Mesh: n, PresenceStore: n.Presence,
+		Features: append([]Feature{&watching{rig: g}}, n.extra...), Incarnation: n.Incarnation,
 		OnFenced: func() { n.fenced++ }, Logger: testLogger(id),
 	})
 	if err != nil {
 		g.t.Fatal(err)
 	}
+
+	n.dead.Store(false)
 	if err := n.r.Start(); err != nil {
 		g.t.Fatal(err)
 	}
@@ -223,7 +132,7 @@ func testLogger(id uint32) *slog.Logger {
 func (g *rig) kill(id uint32) {
 	n := g.nodes[id]
 	n.dead.Store(true)
-	g.net.Reset(fmt.Sprintf("n%d", id))
+	g.net.Reset(routertest.Host(id))
 	n.halt()
 }
 
@@ -232,7 +141,7 @@ func (n *testNode) halt() {
 	n.r.stopping.Store(true)
 	n.r.cancel()
 	n.r.feed.end()
-	_ = n.ln.Close()
+	n.StopListening()
 	n.r.links.Stop()
 	n.r.wg.Wait()
 	n.r.graceMu.Lock()
@@ -240,20 +149,19 @@ func (n *testNode) halt() {
 		n.r.grace.Stop()
 	}
 	n.r.graceMu.Unlock()
-	n.hot.Close()
-	n.db.Close()
+	n.Close()
 }
 
 // down commits the entry that declares a node's incarnation down.
 func (g *rig) down(id uint32) {
 	g.t.Helper()
-	g.must(cluster.DownEntry(id, g.nodes[id].inc))
+	g.must(cluster.DownEntry(id, g.nodes[id].Incarnation()))
 }
 
 func (g *rig) close() {
 	settleBubble()
 	for _, n := range g.nodes {
-		if !n.dead.Load() && n.r != nil {
+		if !n.dead.Load() {
 			n.dead.Store(true)
 			n.halt()
 		}
@@ -263,28 +171,13 @@ func (g *rig) close() {
 // settleBubble lets actors that still run finish before the stores close.
 func settleBubble() { synctest.Wait() }
 
-// Dial implements Mesh.
-func (n *testNode) Dial(ctx context.Context, node uint32) (net.Conn, error) {
-	return n.rig.net.Host(fmt.Sprintf("n%d", n.id)).Dial(ctx, fmt.Sprintf("n%d:1", node))
-}
-
-// Accept implements Mesh.
-func (n *testNode) Accept() (net.Conn, uint32, error) {
-	c, err := n.ln.Accept()
-	if err != nil {
-		return nil, 0, err
-	}
-	id, _ := strconv.Atoi(strings.TrimPrefix(simnet.HostOf(c.RemoteAddr()), "n"))
-	return c, uint32(id), nil
-}
-
 // Propose implements Proposer.
 func (n *testNode) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
-	if n.lagging.Load() {
+	if n.Control.Lags() {
 		return nil, fault.New(fault.NoQuorum, "log.propose", "", "no quorum")
 	}
 	time.Sleep(time.Millisecond) // a round trip of the log
-	return n.rig.apply(entries...), nil
+	return n.Cluster.Control.Propose(ctx, entries...)
 }
 
 // users creates users with their home on a node.
@@ -523,14 +416,3 @@ func (w *watching) Setup(reg *Registry) error {
 	})
 	return nil
 }
-
-type quietLogger struct{}
-
-// Infof implements pebble.Logger.
-func (quietLogger) Infof(string, ...any) {}
-
-// Errorf implements pebble.Logger.
-func (quietLogger) Errorf(string, ...any) {}
-
-// Fatalf implements pebble.Logger.
-func (quietLogger) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }

@@ -185,8 +185,7 @@ func TestServiceActorRestartsAfterAMissedMove(t *testing.T) {
 	inOneBatch := func(n *testNode) {
 		applied := make(chan struct{})
 		n.r.feed.put(feedItem{call: func() { <-applied }})
-		n.lagging.Store(false)
-		n.catchUp()
+		n.Control.CatchUp()
 		close(applied)
 	}
 	for name, tc := range map[string]struct {
@@ -214,7 +213,7 @@ func TestServiceActorRestartsAfterAMissedMove(t *testing.T) {
 				g.login(1, "alice/a").send(stanza.WithInner(stanza.KindMessage, stanza.TypeChat, "pin", jid.JID{}, serviceJID, nil))
 				time.Sleep(time.Second)
 
-				g.nodes[3].lagging.Store(true)
+				g.nodes[3].Control.Lag()
 				g.must(cluster.FailoverEntry(tc.failed))
 				g.must(cluster.FallbackEntry(tc.failed))
 				g.must(cluster.FallbackStepEntry(tc.failed, 0, 0))

@@ -18,9 +18,9 @@ import (
 
 	"muster/auth"
 	"muster/auth/sasl"
+	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/fsm/fsmtest"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/security/certs"
@@ -28,6 +28,7 @@ import (
 	"muster/internal/testutil/loopback"
 	"muster/log"
 	"muster/router"
+	"muster/router/routertest"
 	routersession "muster/router/session"
 	"muster/router/stanza"
 )
@@ -308,7 +309,7 @@ type fixture struct {
 	tb     testing.TB
 	srv    *Server
 	router *fakeRouter
-	rig    *fsmtest.Rig
+	rig    *routertest.Log
 	live   *config.Live
 	logs   *logBuffer
 	ca     *certs.CA
@@ -357,6 +358,13 @@ func testAuth(tb testing.TB) auth.Options {
 
 func startWithAuth(tb testing.TB, change func(*Options, *auth.Options), settings ...string) *fixture {
 	tb.Helper()
+	n := routertest.Alone(tb, []fsm.Module{cluster.Module(), config.Module()}, nil)
+	n.Cluster.Control.Must(config.AddDomainEntry(testDomain))
+	return startOn(tb, n, change, settings...)
+}
+
+func startOn(tb testing.TB, n *routertest.Node, change func(*Options, *auth.Options), settings ...string) *fixture {
+	tb.Helper()
 	ca, err := testCA()
 	if err != nil {
 		tb.Fatal(err)
@@ -365,11 +373,7 @@ func startWithAuth(tb testing.TB, change func(*Options, *auth.Options), settings
 	if err != nil {
 		tb.Fatal(err)
 	}
-	rig := fsmtest.New(tb, cluster.Module(), config.Module())
-	rig.Must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Version: log.NewestVersion,
-		Node: cluster.Member{Name: "n1", ClusterAddr: "n1.example.net:1", NewestVersion: log.NewestVersion}}))
-	rig.Must(config.AddDomainEntry(testDomain))
-	f := &fixture{tb: tb, rig: rig, live: config.NewLive(rig.M, 1), logs: &logBuffer{}, ca: ca,
+	f := &fixture{tb: tb, rig: n.Cluster.Control, live: n.Live, logs: &logBuffer{}, ca: ca,
 		router: &fakeRouter{sessions: map[jid.JID]*fakeSession{}}}
 	f.relaxLoginTimeouts()
 	for i := 0; i+1 < len(settings); i += 2 {
@@ -377,7 +381,7 @@ func startWithAuth(tb testing.TB, change func(*Options, *auth.Options), settings
 	}
 	o := Options{
 		Node: 1, StartTLS: []string{"127.0.0.1:0"}, DirectTLS: []string{"127.0.0.1:0"}, Certs: source, Router: f.router,
-		State: rig.M, Live: f.live, Key: testKey, Listen: loopback.Of(tb).Listen,
+		State: n.Control.M, Live: f.live, Key: testKey, Listen: loopback.Of(tb).Listen,
 		Logger: slog.New(slog.NewTextHandler(f.logs, nil)),
 	}
 	a := testAuth(tb)
@@ -395,7 +399,6 @@ func startWithAuth(tb testing.TB, change func(*Options, *auth.Options), settings
 func (f *fixture) set(name, value string) {
 	f.tb.Helper()
 	f.rig.Must(config.SetEntry(name, value, 0))
-	f.live.Reload()
 }
 
 // relaxLoginTimeouts raises the defaults that an overloaded machine could exceed.

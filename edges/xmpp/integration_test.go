@@ -2,14 +2,10 @@ package xmpp
 
 import (
 	"context"
-	"io"
 	"log/slog"
 	"strings"
 	"testing"
-	"time"
 
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 	msasl "mellium.im/sasl"
 
 	"muster/auth"
@@ -18,63 +14,35 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/fsm/fsmtest"
 	"muster/fsm/user"
 	"muster/internal/fault"
-	"muster/internal/security/certs"
 	"muster/internal/security/scram"
-	"muster/internal/testutil/loopback"
-	"muster/log"
 	"muster/router"
-	"muster/router/presencestore"
+	"muster/router/routertest"
 )
-
-// onRig proposes to a rig's machine.
-type onRig struct{ rig *fsmtest.Rig }
-
-func (o onRig) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
-	return o.rig.Apply(entries...), nil
-}
-
-type quiet struct{}
-
-func (quiet) Infof(string, ...any)  {}
-func (quiet) Errorf(string, ...any) {}
-func (quiet) Fatalf(string, ...any) { panic("pebble") }
 
 // startReal runs the edge on a real router and real users.
 func startReal(t *testing.T) *fixture {
 	t.Helper()
-	rig := fsmtest.New(t, cluster.Module(), config.Module(), user.Module())
-	rig.Must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
-	incarnation := cluster.IncarnationResult(rig.Must(cluster.StartEntry(1, "test", log.NewestVersion)).Value)
-	rig.Must(config.AddDomainEntry(testDomain))
+	n := routertest.Alone(t, []fsm.Module{cluster.Module(), config.Module(), user.Module()}, nil)
+	control := n.Cluster.Control
+	control.Must(config.AddDomainEntry(testDomain))
 	for _, name := range []string{"alice", "bob", "carol"} {
 		v256, v1, err := scram.Derive(testPassword, []byte("salt of "+name), scram.MinIterations)
 		if err != nil {
 			t.Fatal(err)
 		}
-		rig.Must(user.CreateEntry(user.User{Name: name + "@" + testDomain, IM: name != "carol", Presence: true,
+		control.Must(user.CreateEntry(user.User{Name: name + "@" + testDomain, IM: name != "carol", Presence: true,
 			SHA256: user.Verifier(v256),
 			SHA1:   user.Verifier(v1)}))
 	}
-	live := config.NewLive(rig.M, 1)
-	db, err := pebble.Open("hot", &pebble.Options{FS: vfs.NewMem(), Logger: quiet{}})
+
+	r, err := router.New(router.Options{NodeID: 1, State: n.Control.M, Live: n.Live, Proposer: control, PresenceStore: n.Presence,
+		Features: []router.Feature{ping.New()}, Incarnation: n.Incarnation, Logger: slog.New(slog.DiscardHandler)})
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { db.Close() })
-	rows, err := presencestore.Open(presencestore.Options{DB: db, Self: 1})
-	if err != nil {
-		t.Fatal(err)
-	}
-	logger := slog.New(slog.NewTextHandler(io.Discard, nil))
-	r, err := router.New(router.Options{NodeID: 1, State: rig.M, Live: live, Proposer: onRig{rig}, PresenceStore: rows,
-		Features: []router.Feature{ping.New()}, Incarnation: func() uint64 { return incarnation }, Logger: logger})
-	if err != nil {
-		t.Fatal(err)
-	}
-	rig.M.OnApply(r.Changes)
+	n.Control.M.OnApply(r.Changes)
 	if err := r.Start(); err != nil {
 		t.Fatal(err)
 	}
@@ -85,31 +53,11 @@ func startReal(t *testing.T) *fixture {
 			t.Error(err)
 		}
 	})
-	ca, err := testCA()
-	if err != nil {
-		t.Fatal(err)
-	}
-	source, err := ca.IssueSource(time.Now(), testDomain)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return startReally(t, rig, live, ForRouter(r), ca, source)
-}
 
-func startReally(t *testing.T, rig *fsmtest.Rig, live *config.Live, b Binder, ca *certs.CA, source *certs.Source) *fixture {
-	t.Helper()
-	srv, err := New(withAuth(Options{Node: 1, StartTLS: []string{"127.0.0.1:0"}, DirectTLS: []string{"127.0.0.1:0"}, Certs: source, Router: b,
-		Registrar: register.NewRegistrar(rig.M, live, onRig{rig}), State: rig.M, Live: live, Key: testKey, Listen: loopback.Of(t).Listen, Logger: slog.New(slog.DiscardHandler)}, auth.Options{}))
-	if err != nil {
-		t.Fatal(err)
-	}
-	if err := srv.Start(context.Background()); err != nil {
-		t.Fatal(err)
-	}
-	f := &fixture{tb: t, srv: srv, rig: rig, live: live, ca: ca}
-	f.relaxLoginTimeouts()
-	t.Cleanup(f.stop)
-	return f
+	return startOn(t, n, func(o *Options, a *auth.Options) {
+		o.Router, o.Registrar = ForRouter(r), register.NewRegistrar(n.Control.M, n.Live, control)
+		*a = auth.Options{}
+	})
 }
 
 // TestOnTheRealRouter: the edge and the router fit.

@@ -75,7 +75,7 @@ func BenchmarkPresenceFanOut(b *testing.B) {
 			for k := range subjects {
 				subjects[k].End(true, nil)
 			}
-			waitFor(b, func() bool { return w.hot.Count() == contacts })
+			waitFor(b, func() bool { return w.base.Presence.Count() == contacts })
 			for k := range subjects {
 				subjects[k] = bind(fmt.Sprint("s", k))
 			}

@@ -94,7 +94,7 @@ func TestBotMessages(t *testing.T) {
 		b.hook(404, hook, "")
 		b.mu.Lock()
 		defer b.mu.Unlock()
-		controlLog := fmt.Sprintf("%s", b.records)
+		controlLog := fmt.Sprintf("%s", b.logs.Control.Records())
 		b.has(controlLog, "message.send", "webhook.revoke")
 		b.lacks(controlLog, "confidential", b.token, replaced)
 	})

@@ -242,9 +242,7 @@ func (w *webCluster) spent() costs {
 		sum["stanzas"] += float64(c.h)
 	}
 
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, record := range slices.Concat(w.records, w.kept) {
+	for _, record := range slices.Concat(w.logs.Control.Records(), w.logs.Messages.Records()) {
 		entries, err := log.Decode(record)
 		if err != nil {
 			w.t.Fatal(err)

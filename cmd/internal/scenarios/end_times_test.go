@@ -247,9 +247,7 @@ func TestMeetingsEndWithoutLogEntries(t *testing.T) {
 		}
 
 		entries := func() int {
-			w.mu.Lock()
-			defer w.mu.Unlock()
-			return len(w.records) + len(w.kept)
+			return len(w.logs.Control.Records()) + len(w.logs.Messages.Records())
 		}
 		w.noProbes.Store(true)
 		before := entries()

@@ -2,19 +2,13 @@ package scenarios_test
 
 import (
 	"context"
-	"fmt"
 	"log/slog"
-	"net"
-	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
-
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/cmd/internal/modules"
 	"muster/feature/contacts/search"
@@ -32,7 +26,7 @@ import (
 	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
-	"muster/router/presencestore"
+	"muster/router/routertest"
 	"muster/router/stanza"
 )
 
@@ -43,6 +37,7 @@ const domain = "example.com"
 type world struct {
 	*node // the first one
 	t     testing.TB
+	logs  *routertest.Cluster
 	net   *simnet.Net
 	nodes map[uint32]*node
 
@@ -51,9 +46,7 @@ type world struct {
 	failClaims atomic.Bool  // a claim commits, but its proposer gets an error
 	failWrites atomic.Bool  // the message log accepts nothing
 	noProbes   atomic.Bool  // for a jump, or while a test counts log records
-	mu         sync.Mutex   // of the log
-	records    [][]byte
-	kept       [][]byte // of the message log
+	mu         sync.Mutex   // of the nodes' dead
 	clients    map[string]*client
 	tags       map[string]string // of phones' publications
 	company    company
@@ -64,22 +57,17 @@ type world struct {
 
 // node is one node of a world.
 type node struct {
-	w           *world
-	id          uint32
-	incarnation uint64
-	router      *router.Router
-	machine     *fsm.Machine
-	messages    *fsm.Machine
-	stores      [2]*fsmtest.Store // of those two
-	hot         *presencestore.Store
-	db          *pebble.DB
-	listener    net.Listener
-	features    []router.Feature
-	leaderJobs  bool // it runs the jobs of the control log's leader
-	stopJobs    func()
-	dead        bool
-	logLags     bool // it does not apply the message log; under the world's mu
-	controlLags bool // the same for the control log
+	w          *world
+	id         uint32
+	base       *routertest.Node
+	router     *router.Router
+	machine    *fsm.Machine
+	messages   *fsm.Machine
+	stores     [2]*fsmtest.Store // of those two
+	features   []router.Feature
+	leaderJobs bool // it runs the jobs of the control log's leader
+	stopJobs   func()
+	dead       bool
 }
 
 // newWorld builds a cluster of one node.
@@ -93,19 +81,14 @@ func newCluster(t testing.TB, n uint32, before ...any) *world {
 
 // newClusterAt is newCluster, created at a cluster version.
 func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...any) *world {
-	w := &world{t: t, net: simnet.New(1), nodes: map[uint32]*node{}, clients: map[string]*client{}}
+	w := emptyWorld(t)
 	for id := uint32(1); id <= n; id++ {
 		w.nodes[id] = w.newNode(id, before)
 	}
 	w.node = w.nodes[1]
-	w.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Version: version, Node: member(1)}))
-	for id := uint32(2); id <= n; id++ {
-		token := cluster.HashToken([]byte{byte(id)})
-		w.must(cluster.TokenEntry(token, time.Now().Add(time.Hour)))
-		w.must(cluster.JoinEntry(token, member(id)))
-	}
+	w.logs.Create(version, n)
 	for id := uint32(1); id <= n; id++ {
-		w.nodes[id].incarnation = cluster.IncarnationResult(w.must(cluster.StartEntry(id, "1.2.3", log.NewestVersion)).Value)
+		w.nodes[id].base.Announce("1.2.3")
 	}
 	w.must(config.AddDomainEntry(domain))
 	for id := uint32(1); id <= n; id++ {
@@ -124,6 +107,11 @@ func newClusterAt(t testing.TB, version log.ClusterVersion, n uint32, before ...
 	return w
 }
 
+func emptyWorld(t testing.TB) *world {
+	logs := routertest.New(t, modules.Control(), modules.Message())
+	return &world{t: t, logs: logs, net: logs.Net, nodes: map[uint32]*node{}, clients: map[string]*client{}}
+}
+
 func (n *node) runLeaderJobs() {
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -138,11 +126,7 @@ func (n *node) runLeaderJobs() {
 	}
 }
 
-func member(id uint32) cluster.Member {
-	return cluster.Member{Name: host(id), ClusterAddr: host(id) + ":1", NewestVersion: log.NewestVersion}
-}
-
-func host(id uint32) string { return fmt.Sprint("n", id) }
+func host(id uint32) string { return routertest.Host(id) }
 
 // equipment completes a node's environment before its features are set up.
 type equipment func(n *node, env *router.Env)
@@ -154,9 +138,9 @@ func withPart(part any) equipment {
 func (w *world) newNode(id uint32, options []any) *node {
 	t := w.t
 	t.Helper()
-	control, kept := fsmtest.New(t, modules.Control()...), fsmtest.NewStore()
-	n := &node{w: w, id: id, machine: control.M, messages: messageMachine(t, kept), features: modules.Features("1.2.3")}
-	n.stores = [2]*fsmtest.Store{control.Store, kept}
+	base := w.logs.NewNode(id)
+	n := &node{w: w, id: id, base: base, machine: base.Control.M, messages: base.Messages.M, features: modules.Features("1.2.3")}
+	n.stores = [2]*fsmtest.Store{base.Control.Store, base.Messages.Store}
 	env := router.Env{Parts: []any{&w.company}}
 	for _, option := range options {
 		if equip, ok := option.(equipment); ok {
@@ -165,9 +149,7 @@ func (w *world) newNode(id uint32, options []any) *node {
 	}
 	w.calendars.serve(n.features)
 	n.messages.OnApply(func(index uint64, changes []fsm.Change) { n.router.MessageChanges(index, changes) })
-	live := config.NewLive(n.machine, id)
 	n.machine.OnApply(func(index uint64, changes []fsm.Change) {
-		live.Update(changes)
 		for _, f := range n.features {
 			if index, ok := f.(*search.Feature); ok {
 				index.Changes(changes)
@@ -176,23 +158,12 @@ func (w *world) newNode(id uint32, options []any) *node {
 		n.router.Changes(index, changes)
 	})
 
-	storage := &pebble.Options{FS: vfs.NewMem(), Logger: quiet{}}
-	// As in package store. The default scheduler's ticker makes long waits in virtual time expensive.
-	storage.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
+	base.Open()
 	var err error
-	if n.db, err = pebble.Open("", storage); err != nil {
-		t.Fatal(err)
-	}
-	if n.hot, err = presencestore.Open(presencestore.Options{DB: n.db, Self: id}); err != nil {
-		t.Fatal(err)
-	}
-	if n.listener, err = w.net.Host(host(id)).Listen(host(id) + ":1"); err != nil {
-		t.Fatal(err)
-	}
 	n.router, err = router.New(router.Options{
-		NodeID: id, State: n.machine, Live: live, Proposer: n, Mesh: n, PresenceStore: n.hot, Features: n.features, Env: env,
+		NodeID: id, State: n.machine, Live: base.Live, Proposer: n, Mesh: base, PresenceStore: base.Presence, Features: n.features, Env: env,
 		Messages: n.messages, MessageLog: keeper{w},
-		Incarnation: func() uint64 { return n.incarnation }, Logger: slog.New(panicstest.Fail(t)),
+		Incarnation: base.Incarnation, Logger: slog.New(panicstest.Fail(t)),
 	})
 	if err != nil {
 		t.Fatal(err)
@@ -200,21 +171,6 @@ func (w *world) newNode(id uint32, options []any) *node {
 	n.registerBuiltins()
 	n.router.Registry().FilterMessages(&w.filter)
 	return n
-}
-
-// Dial implements router.Mesh.
-func (n *node) Dial(ctx context.Context, to uint32) (net.Conn, error) {
-	return n.w.net.Host(host(n.id)).Dial(ctx, host(to)+":1")
-}
-
-// Accept implements router.Mesh.
-func (n *node) Accept() (net.Conn, uint32, error) {
-	c, err := n.listener.Accept()
-	if err != nil {
-		return nil, 0, err
-	}
-	id, err := strconv.Atoi(strings.TrimPrefix(simnet.HostOf(c.RemoteAddr()), "n"))
-	return c, uint32(id), err
 }
 
 // die cuts a node off for ever and ends it.
@@ -229,6 +185,8 @@ func (w *world) die(id uint32) {
 	w.mu.Lock()
 	n.dead = true
 	w.mu.Unlock()
+	n.base.Control.Lag()
+	n.base.Messages.Lag()
 	n.close()
 }
 
@@ -242,17 +200,14 @@ func (w *world) crash(id uint32) {
 }
 
 // down tells the others that a node that died is down.
-func (w *world) down(id uint32) { w.must(cluster.DownEntry(id, w.nodes[id].incarnation)) }
+func (w *world) down(id uint32) { w.must(cluster.DownEntry(id, w.nodes[id].base.Incarnation())) }
 
 func (n *node) close() {
 	n.stopJobs()
 	ctx, cancel := context.WithTimeout(context.Background(), time.Second)
 	defer cancel()
 	_ = n.router.Stop(ctx) // its clients do not leave in time
-	_ = n.listener.Close()
-	if err := n.db.Close(); err != nil {
-		n.w.t.Error(err)
-	}
+	n.base.Close()
 }
 
 func (w *world) close() {
@@ -263,29 +218,20 @@ func (w *world) close() {
 	}
 }
 
-type quiet struct{}
+// Propose implements router.Proposer for the control log.
+func (w *world) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+	return w.proposeTo(ctx, w.logs.Control, entries)
+}
 
-func (quiet) Infof(string, ...any)  {}
-func (quiet) Errorf(string, ...any) {}
-func (quiet) Fatalf(string, ...any) {}
-
-// Propose implements router.Proposer: the entries are one record, applied at once wherever a node lives.
-func (w *world) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
-	record, err := encodeDated(entries)
-	if err != nil {
-		return nil, err
-	}
-	time.Sleep(time.Duration(w.commit.Load()))
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.records = append(w.records, record)
-	var results []fsm.Result
-	for n := range w.applyOrder {
-		if !n.dead && !n.controlLags {
-			results = n.machine.Apply(uint64(len(w.records)), record)
+// proposeTo dates the entries before the delay of the commit, as a node does.
+func (w *world) proposeTo(ctx context.Context, l *routertest.Log, entries []*log.Entry) ([]fsm.Result, error) {
+	for _, e := range entries {
+		if e.Time.IsZero() {
+			e.Time = time.Now()
 		}
 	}
-	return results, nil
+	time.Sleep(time.Duration(w.commit.Load()))
+	return l.Propose(ctx, entries...)
 }
 
 // Propose implements router.Proposer for one node. A dead node commits nothing, although its router still has to stop.
@@ -301,81 +247,40 @@ func (n *node) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result
 
 // lagControlLog keeps nodes from applying the control log until the returned function is called.
 func (w *world) lagControlLog(ids ...uint32) (catchUp func()) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	applied := len(w.records)
 	for _, id := range ids {
-		w.nodes[id].controlLags = true
+		w.nodes[id].base.Control.Lag()
 	}
 
 	return func() {
-		w.mu.Lock()
-		defer w.mu.Unlock()
 		for _, id := range ids {
-			w.nodes[id].controlLags = false
-			for i, record := range w.records[applied:] {
-				w.nodes[id].machine.Apply(uint64(applied+i+1), record)
-			}
+			w.nodes[id].base.Control.CatchUp()
 		}
 	}
-}
-
-func encodeDated(entries []*log.Entry) ([]byte, error) {
-	for _, e := range entries {
-		if e.Time.IsZero() {
-			e.Time = time.Now()
-		}
-	}
-	return log.Encode(entries)
-}
-
-func messageMachine(t testing.TB, store *fsmtest.Store) *fsm.Machine {
-	m, err := fsm.New(store, log.Message, modules.Message()...)
-	if err != nil {
-		t.Fatal(err)
-	}
-	return m
 }
 
 // keeper is a world's message log.
 type keeper struct{ w *world }
 
 // Propose implements router.Proposer as the world does for the control log.
-func (k keeper) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+func (k keeper) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
 	w := k.w
 	if w.failWrites.Load() {
 		return nil, context.DeadlineExceeded
 	}
 
-	record, err := encodeDated(entries)
-	if err != nil {
-		return nil, err
-	}
-	time.Sleep(time.Duration(w.commit.Load()))
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.kept = append(w.kept, record)
-	var results []fsm.Result
-	for n := range w.applyOrder {
-		if !n.dead && !n.logLags {
-			results = n.messages.Apply(uint64(len(w.kept)), record)
-		}
-	}
-	if w.failClaims.Load() && entries[0].Kind == log.SessionClaim {
+	results, err := w.proposeTo(ctx, w.logs.Messages, entries)
+	if err == nil && w.failClaims.Load() && entries[0].Kind == log.SessionClaim {
 		results[0].Err = context.DeadlineExceeded
 	}
-	return results, nil
+	return results, err
 }
 
 // delayMessageLog stops a node from applying the message log, or lets it catch up.
 func (w *world) delayMessageLog(id uint32, delay bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-
-	n := w.nodes[id]
-	n.logLags = delay
-	for i := n.messages.Index(); !delay && i < uint64(len(w.kept)); i++ {
-		n.messages.Apply(i+1, w.kept[i])
+	if delay {
+		w.nodes[id].base.Messages.Lag()
+	} else {
+		w.nodes[id].base.Messages.CatchUp()
 	}
 }
 

@@ -94,9 +94,7 @@ func BenchmarkMeetingsEnd(b *testing.B) {
 	}
 
 	entries := func() int {
-		w.mu.Lock()
-		defer w.mu.Unlock()
-		return len(w.records)
+		return len(w.logs.Control.Records())
 	}
 	before, cpu := entries(), processCPU()
 	var slowest time.Duration

@@ -11,7 +11,7 @@ import (
 // registerBuiltins gives a node the account operations that XEP-0133 presents.
 func (n *node) registerBuiltins() {
 	builtin.New(builtin.Parts{
-		Self: n.id, State: n.machine, Proposer: n.w, Replication: upToDate{}, Router: n.router, Presence: n.hot,
+		Self: n.id, State: n.machine, Proposer: n.w, Replication: upToDate{}, Router: n.router, Presence: n.base.Presence,
 		Logins: func(context.Context, adminapi.LoginQuery) adminapi.Logins { return adminapi.Logins{} },
 		EndSessions: func(ctx context.Context, who jid.JID) error {
 			_, err := n.router.TerminateSessions(ctx, who)

@@ -219,9 +219,7 @@ func TestPushInRoomsWithLaggingLog(t *testing.T) {
 		alice.mu.Lock()
 		alice.asleep = true
 		alice.mu.Unlock()
-		w.mu.Lock()
-		w.nodes[1].logLags = true
-		w.mu.Unlock()
+		w.delayMessageLog(1, true)
 		say(w, "alice/phone", room, "alice wrote this")
 		w.settle()
 		if p := relay.notified(); p != nil {

@@ -7,12 +7,10 @@ import (
 	"testing"
 	"time"
 
-	"muster/fsm/cluster"
 	"muster/fsm/restore"
 	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
-	"muster/internal/testutil/simnet"
 	"muster/log"
 	"muster/router/jobs"
 	"muster/router/stanza"
@@ -20,16 +18,16 @@ import (
 
 // TestConfirmRestoreWhileStarting: a node that has not applied the restore record yet must not report success.
 func TestConfirmRestoreWhileStarting(t *testing.T) {
-	w := &world{t: t, net: simnet.New(1), nodes: map[uint32]*node{}}
+	w := emptyWorld(t)
 	w.node = w.newNode(1, nil)
 	w.nodes[1] = w.node
-	w.must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Version: log.NewestVersion, Node: member(1)}))
+	w.logs.Create(log.NewestVersion, 1)
 	if out, err := w.tryOperation("backup.confirm-restore", &operation.None{}); !fault.Is(err, fault.Unavailable) {
 		t.Errorf("while starting: %+v, %v", out, err)
 	}
 
 	w.must(restore.RecordEntry(restore.Source{ClusterID: "c-0"}))
-	w.incarnation = cluster.IncarnationResult(w.must(cluster.StartEntry(1, "1.2.3", log.NewestVersion)).Value)
+	w.base.Announce("1.2.3")
 	if err := w.router.Start(); err != nil {
 		t.Fatal(err)
 	}

@@ -405,7 +405,7 @@ func TestRoomRolesAfterNodeFailure(t *testing.T) {
 		m.join("erin", "<password>x</password>")
 		// A slow watcher of the record's first entry delays the room's watcher of the second.
 		m.nodes[3].router.Registry().Watch(config.SettingTable, func(fsm.Change) { time.Sleep(time.Second) })
-		if _, err := m.Propose(m.t.Context(), config.SetEntry("rooms.history", "7", 0), cluster.DownEntry(2, m.nodes[2].incarnation)); err != nil {
+		if _, err := m.Propose(m.t.Context(), config.SetEntry("rooms.history", "7", 0), cluster.DownEntry(2, m.nodes[2].base.Incarnation())); err != nil {
 			m.t.Fatal(err)
 		}
 		m.step("wait 3s")

@@ -8,10 +8,6 @@ import (
 	"sync"
 	"testing"
 	"testing/synctest"
-	"time"
-
-	"github.com/cockroachdb/pebble/v2"
-	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/feature/messaging/carbons"
 	"muster/feature/messaging/message"
@@ -19,12 +15,11 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/fsm/fsmtest"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/log"
 	"muster/router"
-	"muster/router/presencestore"
+	"muster/router/routertest"
 	"muster/router/stanza"
 )
 
@@ -32,8 +27,8 @@ import (
 type server struct {
 	t        *testing.T
 	r        *router.Router
-	control  *fsmtest.Rig
-	messages *fsmtest.Rig
+	control  *routertest.Log
+	messages *routertest.Replica
 	log      *writer // of messages
 	feature  *message.Feature
 	logged   lines
@@ -51,15 +46,15 @@ func (l *lines) Write(b []byte) (int, error) {
 	return l.all.Write(b)
 }
 
-// writer is a log that has a majority: it applies at once.
+// writer counts and delays the records of a log.
 type writer struct {
 	mu      sync.Mutex
-	rig     *fsmtest.Rig
+	log     *routertest.Log
 	held    chan struct{} // if set, records wait until it is closed
 	records []int         // how many messages each had
 }
 
-func (w *writer) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
+func (w *writer) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
 	w.mu.Lock()
 	held, puts := w.held, 0
 	for _, e := range entries {
@@ -74,19 +69,8 @@ func (w *writer) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result
 	if held != nil {
 		<-held
 	}
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for _, e := range entries {
-		e.Time = time.Now()
-	}
-	return w.rig.Apply(entries...), nil
+	return w.log.Propose(ctx, entries...)
 }
-
-type quiet struct{}
-
-func (quiet) Infof(string, ...any)  {}
-func (quiet) Errorf(string, ...any) {}
-func (quiet) Fatalf(string, ...any) { panic("pebble") }
 
 // serve runs fn in a bubble, with a server of the users alice, bob and carol. What the server warns of fails the test.
 func serve(t *testing.T, fn func(s *server)) { t.Helper(); serveWith(t, nil, fn) }
@@ -95,33 +79,21 @@ func serve(t *testing.T, fn func(s *server)) { t.Helper(); serveWith(t, nil, fn)
 func serveWith(t *testing.T, settings map[string]string, fn func(s *server)) {
 	t.Helper()
 	synctest.Test(t, func(t *testing.T) {
-		s := &server{t: t, messages: fsmtest.NewMessage(t, state.Module()), feature: message.New(nil)}
-		control := fsmtest.New(t, cluster.Module(), config.Module(), user.Module())
-		control.Must(cluster.InitEntry(cluster.Init{ID: "c1", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}))
-		incarnation := cluster.IncarnationResult(control.Must(cluster.StartEntry(1, "test", log.NewestVersion)).Value)
-		control.Must(config.AddDomainEntry("example.com"))
+		n := routertest.Alone(t, []fsm.Module{cluster.Module(), config.Module(), user.Module()}, []fsm.Module{state.Module()})
+		s := &server{t: t, control: n.Cluster.Control, messages: n.Messages, log: &writer{log: n.Cluster.Messages}, feature: message.New(nil)}
+		s.control.Must(config.AddDomainEntry("example.com"))
 		for name, value := range settings {
-			control.Must(config.SetEntry(name, value, 0))
+			s.control.Must(config.SetEntry(name, value, 0))
 		}
 		verifier := user.Verifier{Iterations: 4096, Salt: make([]byte, 16), StoredKey: make([]byte, 32), ServerKey: make([]byte, 32)}
 		for _, name := range []string{"alice", "bob", "carol"} {
-			control.Must(user.CreateEntry(user.User{Name: name + "@example.com", IM: true, Presence: true, SHA256: verifier}))
+			s.control.Must(user.CreateEntry(user.User{Name: name + "@example.com", IM: true, Presence: true, SHA256: verifier}))
 		}
-		s.control, s.log = control, &writer{rig: s.messages}
-		db, err := pebble.Open("hot", &pebble.Options{FS: vfs.NewMem(), Logger: quiet{}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		defer db.Close()
-		rows, err := presencestore.Open(presencestore.Options{DB: db, Self: 1})
-		if err != nil {
-			t.Fatal(err)
-		}
-		live := config.NewLive(control.M, 1)
-		control.M.OnApply(func(_ uint64, changes []fsm.Change) { live.Update(changes) })
-		s.r, err = router.New(router.Options{NodeID: 1, State: control.M, Live: live, Proposer: &writer{rig: control}, PresenceStore: rows,
+
+		var err error
+		s.r, err = router.New(router.Options{NodeID: 1, State: n.Control.M, Live: n.Live, Proposer: s.control, PresenceStore: n.Presence,
 			Features: []router.Feature{s.feature, carbons.New()}, Messages: s.messages.M, MessageLog: s.log,
-			Incarnation: func() uint64 { return incarnation }, Logger: slog.New(slog.NewTextHandler(&s.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))})
+			Incarnation: n.Incarnation, Logger: slog.New(slog.NewTextHandler(&s.logged, &slog.HandlerOptions{Level: slog.LevelWarn}))})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -20,25 +20,23 @@ import (
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
-	"muster/fsm/fsmtest"
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
 	"muster/internal/testutil/simnet"
-	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/presencestore"
+	"muster/router/routertest"
 )
 
 const receiverAddress = "127.0.0.1:6514"
 
 // exporter runs the feature on a router without Raft, whose timers would make a virtual day take minutes.
 type exporter struct {
-	t   *testing.T
-	fs  vfs.FS
-	mu  sync.Mutex // one record at a time
-	rig *fsmtest.Rig
+	*routertest.Node
+	t  *testing.T
+	fs vfs.FS
 }
 
 func (e *exporter) check(err error) {
@@ -48,22 +46,15 @@ func (e *exporter) check(err error) {
 	}
 }
 
-// Propose implements router.Proposer.
-func (e *exporter) Propose(_ context.Context, entries ...*log.Entry) ([]fsm.Result, error) {
-	e.mu.Lock()
-	defer e.mu.Unlock()
-	return e.rig.Apply(entries...), nil
-}
-
 func (e *exporter) start() (f *Feature, stop func()) {
-	incarnation := cluster.IncarnationResult(e.rig.Must(cluster.StartEntry(1, "test", log.NewestVersion)).Value)
+	e.Announce("test")
 	rows, err := presencestore.Open(presencestore.Options{Self: 1})
 	e.check(err)
 	f = New()
-	r, err := router.New(router.Options{NodeID: 1, State: e.rig.M, Live: config.NewLive(e.rig.M, 1), Proposer: e, PresenceStore: rows, Features: []router.Feature{f},
-		Env: router.Env{FS: e.fs, DataDir: "/", Outside: outside.NewHub(outside.Options{})}, Incarnation: func() uint64 { return incarnation }, Logger: slog.New(slog.DiscardHandler)})
+	r, err := router.New(router.Options{NodeID: 1, State: e.Control.M, Live: e.Live, Proposer: e.Cluster.Control, PresenceStore: rows, Features: []router.Feature{f},
+		Env: router.Env{FS: e.fs, DataDir: "/", Outside: outside.NewHub(outside.Options{})}, Incarnation: e.Incarnation, Logger: slog.New(slog.DiscardHandler)})
 	e.check(err)
-	e.rig.M.OnApply(r.Changes)
+	e.Control.M.OnApply(r.Changes)
 	e.check(r.Start())
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
@@ -105,11 +96,10 @@ func testSIEMSurvivesADaysOutage(t *testing.T) {
 	machine := simnet.NewMachine()
 	defer sockets.Simulate(machine)()
 	defer machine.Close()
-	e := &exporter{t: t, fs: vfs.NewMem(), rig: fsmtest.New(t, cluster.Module(), config.Module(), audit.Module())}
+	e := &exporter{t: t, fs: vfs.NewMem(), Node: routertest.Alone(t, []fsm.Module{cluster.Module(), config.Module(), audit.Module()}, nil)}
 	ca, err := certs.NewCA("siem", time.Now())
 	e.check(err)
-	e.rig.Must(cluster.InitEntry(cluster.Init{ID: "c1", Version: log.NewestVersion, Node: cluster.Member{Name: "n1", ClusterAddr: "n1:1", NewestVersion: log.NewestVersion}}),
-		config.SetEntry("siem.authorities", string(ca.PEM()), 0), config.SetEntry("siem.server", "tls://"+receiverAddress, 0))
+	e.Cluster.Control.Must(config.SetEntry("siem.authorities", string(ca.PEM()), 0), config.SetEntry("siem.server", "tls://"+receiverAddress, 0))
 	f, stop := e.start()
 	defer func() { stop() }()
 
