@@ -55,15 +55,15 @@ func BenchmarkAdmission(b *testing.B) {
 	b.Run("refusal", func(b *testing.B) {
 		f := start(b, "c2s.unauthenticated", "1")
 		waiting := f.dial()
-		waiting.send(openStream)
-		waiting.expect(`</stream:features>`)
+		waiting.Send(openStream)
+		waiting.Expect(`</stream:features>`)
 		connectUntilClosed(b, f.srv.Addresses()[0])
 	})
 	b.Run("login", func(b *testing.B) {
 		f := start(b, "c2s.connection_rate_per_address", "1000000")
 		defer reportCPU(b)()
 		for i := 0; b.Loop(); i++ {
-			f.online("alice", strconv.Itoa(i)).conn.Close()
+			f.online("alice", strconv.Itoa(i)).Conn.Close()
 		}
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"golang.org/x/time/rate"
 
 	"muster/internal/testutil/loopback"
+	"muster/internal/testutil/xmpptest"
 )
 
 // people come to a turnstile and note in which order they got through, and who did not.
@@ -127,8 +128,8 @@ func TestLoginsWaitTheirTurn(t *testing.T) {
 		direct, plain := f.dialTo(1), f.dial()
 		done := make(chan *client, 2)
 		go func() {
-			direct.conn = tlsClient(f, direct)
-			direct.send(openStream)
+			direct.Conn = tlsClient(f, direct)
+			direct.Send(openStream)
 			done <- direct
 		}()
 		go func() {
@@ -137,16 +138,16 @@ func TestLoginsWaitTheirTurn(t *testing.T) {
 		}()
 		f.until("both wait", func() bool { return f.srv.Figures().LoginsWaiting == 2 })
 		late := f.dial()
-		late.send(openStream)
-		late.expect(`</stream:features>`)
-		late.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-		late.expect(`^<stream:error><resource-constraint `)
+		late.Send(openStream)
+		late.Expect(`</stream:features>`)
+		late.Send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
+		late.Expect(`^<stream:error><resource-constraint `)
 		other := f.dialTo(1)
 		if rest := other.closedWithoutHandshake(f); rest == nil {
 			t.Error("a connection got its handshake though the queue is full")
 		}
-		here.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`) // who has a session needs no turn
-		here.expect(`type="result" id="p"`)
+		here.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`) // who has a session needs no turn
+		here.Expect(`type="result" id="p"`)
 		time.Sleep(time.Second) // time in the queue does not count towards c2s.header_timeout
 		free()
 		for range 2 {
@@ -161,8 +162,8 @@ func TestLoginsWaitTheirTurn(t *testing.T) {
 
 // closedWithoutHandshake returns why the handshake failed.
 func (c *client) closedWithoutHandshake(f *fixture) error {
-	_ = c.conn.SetDeadline(time.Now().Add(testPatience))
-	return tls.Client(c.conn, f.tlsConfig()).Handshake()
+	_ = c.Conn.SetDeadline(time.Now().Add(testPatience))
+	return tls.Client(c.Conn, f.tlsConfig()).Handshake()
 }
 
 func TestLoginWaitIsBounded(t *testing.T) {
@@ -183,10 +184,10 @@ func TestSlowClientsHoldNoTurn(t *testing.T) {
 	f := start(t, "c2s.login_share", "1") // one at a time
 	for range 3 {
 		slow := f.dialTo(1)
-		slow.send("\x16\x03\x01\x02\x00\x01\x00") // the beginning of a handshake
+		slow.Send("\x16\x03\x01\x02\x00\x01\x00") // the beginning of a handshake
 		half := f.dial()
 		half.startTLS(f)
-		half.send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-1'>`)
+		half.Send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-1'>`)
 	}
 	var all sync.WaitGroup
 	for i := range 10 {
@@ -216,11 +217,11 @@ func TestBindingHoldsNoTurn(t *testing.T) {
 		}
 	}
 	f.router.mu.Unlock()
-	c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+	c.Send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
 	wrong := f.dial()
 	wrong.startTLS(f)
-	wrong.send(plainLogin("bob", "wrong"))
-	wrong.expect(`<failure `)
+	wrong.Send(xmpptest.Plain("bob", "wrong"))
+	wrong.Expect(`<failure `)
 	f.returning("bob")
 }
 
@@ -236,11 +237,11 @@ func TestClientThatGaveUp(t *testing.T) {
 	if conn.hungUp() {
 		t.Error("a client that is there counts as gone")
 	}
-	c.send("x")
+	c.Send("x")
 	if conn.hungUp() {
 		t.Error("a client that has sent something counts as gone")
 	}
-	d.conn.Close()
+	d.Conn.Close()
 	f.until("the end is seen", func() bool {
 		w := f.srvConn(d)
 		return w == nil || w.hungUp()
@@ -259,7 +260,7 @@ func TestAcceptWhileRateIsSet(t *testing.T) {
 
 // srvConn returns the server's end of a client's connection; nil if it is closed, or not known yet.
 func (f *fixture) srvConn(c *client) (w *wire) {
-	at := c.conn.LocalAddr().String()
+	at := c.Conn.LocalAddr().String()
 	f.srv.running().streams.each(func(st *stream) {
 		if st.wire.RemoteAddr().String() == at {
 			w = st.wire

@@ -12,6 +12,7 @@ import (
 
 	"muster/edges/xmpp/bosh"
 	"muster/internal/testutil/loopback"
+	"muster/internal/testutil/xmpptest"
 	"muster/router/stanza"
 )
 
@@ -54,12 +55,12 @@ func (c *boshClient) request(attrs, payload string) string {
 }
 
 // send sends the next request; the answer must match as a whole. It returns the pattern's first group.
-func (c *boshClient) send(attrs, payload, pattern string) string {
+func (c *boshClient) Send(attrs, payload, pattern string) string {
 	c.tb.Helper()
-	return c.expect(c.request(attrs, payload), pattern)
+	return c.Expect(c.request(attrs, payload), pattern)
 }
 
-func (c *boshClient) expect(request, pattern string) string {
+func (c *boshClient) Expect(request, pattern string) string {
 	c.tb.Helper()
 	status, got := c.post(request)
 	m := regexp.MustCompile(`^(?:` + pattern + `)$`).FindStringSubmatch(got)
@@ -78,7 +79,7 @@ const (
 
 func (c *boshClient) open(attrs string) {
 	c.tb.Helper()
-	c.sid = c.send(attrs, "", boshBody+` xmlns:stream='http://etherx.jabber.org/streams' sid='([^']+)'.* requests='2' .*><stream:features>.*</stream:features></body>`)
+	c.sid = c.Send(attrs, "", boshBody+` xmlns:stream='http://etherx.jabber.org/streams' sid='([^']+)'.* requests='2' .*><stream:features>.*</stream:features></body>`)
 }
 
 // login logs in and binds. More attributes may begin the session.
@@ -86,14 +87,14 @@ func (c *boshClient) login(user, resource string) {
 	c.tb.Helper()
 	c.open(boshOpen)
 	c.authenticate(user)
-	c.send("", `<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>`+resource+`</resource></bind></iq>`,
+	c.Send("", `<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>`+resource+`</resource></bind></iq>`,
 		boshAny+`<iq xmlns="jabber:client" type="result" id="b"><bind .*<jid>`+user+`@example.com/`+resource+`</jid></bind></iq></body>`)
 }
 
 func (c *boshClient) authenticate(user string) {
 	c.tb.Helper()
-	c.send("", plainLogin(user, testPassword), boshAny+`<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/></body>`)
-	c.send("to='example.com' xmpp:restart='true'", "", boshAny+`<stream:features><bind .*</stream:features></body>`)
+	c.Send("", xmpptest.Plain(user, testPassword), boshAny+`<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/></body>`)
+	c.Send("to='example.com' xmpp:restart='true'", "", boshAny+`<stream:features><bind .*</stream:features></body>`)
 }
 
 // later sends the next request, whose answer is awaited elsewhere.
@@ -140,15 +141,15 @@ func TestBosh(t *testing.T) {
 	for i := range 2 {
 		poll := alice.later("", "")
 		f.held(alice, 1)
-		bob.send(fmt.Sprintf(`<message to='alice@example.com/page' id='%d'><body>a &lt; b</body></message>`, i))
+		bob.Send(fmt.Sprintf(`<message to='alice@example.com/page' id='%d'><body>a &lt; b</body></message>`, i))
 		mustMatch(t, <-poll, boshAny+fmt.Sprintf(`<message xmlns="jabber:client" from="bob@example.com/desk" to="alice@example.com/page" id="%d"><body>a &lt; b</body></message></body>`, i))
 	}
 	poll := alice.later("", "")
 	f.held(alice, 1)
 	second := alice.later("", `<message xmlns='jabber:client' to='bob@example.com/desk'><body>one</body></message><message to='bob@example.com/desk'><body>two</body></message>`)
 	mustMatch(t, <-poll, boshEmpty) // the second is held instead
-	bob.expect(`<message from="alice@example.com/page" to="bob@example.com/desk"[^>]*><body>one</body></message>`)
-	bob.expect(`<message from="alice@example.com/page" to="bob@example.com/desk"[^>]*><body>two</body></message>`)
+	bob.Expect(`<message from="alice@example.com/page" to="bob@example.com/desk"[^>]*><body>one</body></message>`)
+	bob.Expect(`<message from="alice@example.com/page" to="bob@example.com/desk"[^>]*><body>two</body></message>`)
 	if got := f.srv.Figures().Bosh; got != 1 {
 		t.Errorf("%d sessions over BOSH", got)
 	}
@@ -159,7 +160,7 @@ func TestBosh(t *testing.T) {
 		t.Error("the session did not end in order")
 	}
 	f.until("the stream is gone", func() bool { return f.srv.Figures().Bosh == 0 })
-	alice.send("", "", `<body type='terminate' condition='item-not-found' .*/>`)
+	alice.Send("", "", `<body type='terminate' condition='item-not-found' .*/>`)
 }
 
 // Requests may overtake each other, and be sent again when their connection broke: each counts once, and has one answer.
@@ -179,12 +180,12 @@ func TestBoshOrder(t *testing.T) {
 		if again := <-alice.repeat(first); again != answer {
 			t.Errorf("answered %s, then %s", answer, again)
 		}
-		bob.expect(`<body>1</body>`)
-		bob.expect(`<body>2</body>`)
+		bob.Expect(`<body>1</body>`)
+		bob.Expect(`<body>2</body>`)
 		f.held(alice, 1)
 		instead := alice.repeat(second)
 		mustMatch(t, <-late, `<body type='error' .*/>`)
-		bob.send(`<message to='alice@example.com/page'><body>3</body></message>`)
+		bob.Send(`<message to='alice@example.com/page'><body>3</body></message>`)
 		mustMatch(t, <-instead, boshAny+`<message .*<body>3</body></message></body>`)
 		if got := len(f.router.packets()); got != 3 {
 			t.Errorf("the router has %d stanzas", got)
@@ -213,7 +214,7 @@ func TestBoshMistakes(t *testing.T) {
 			alice := f.in(t).dialBosh(address)
 			alice.login("alice", "page")
 			alice.rid += c.skip
-			alice.send(c.attrs, c.payload, `<body .*type='terminate' condition='`+c.want+`.*`)
+			alice.Send(c.attrs, c.payload, `<body .*type='terminate' condition='`+c.want+`.*`)
 		})
 	}
 	for _, c := range []struct{ name, request, want string }{
@@ -228,7 +229,7 @@ func TestBoshMistakes(t *testing.T) {
 		{"too long", boshBody + ` rid='1' sid='x'>` + big + big + `</body>`, bosh.Policy},
 	} {
 		t.Run(c.name, func(t *testing.T) {
-			f.in(t).dialBosh(address).expect(c.request, `<body type='terminate' condition='`+c.want+`' .*/>`)
+			f.in(t).dialBosh(address).Expect(c.request, `<body type='terminate' condition='`+c.want+`' .*/>`)
 		})
 	}
 }
@@ -258,9 +259,9 @@ func TestBoshKeys(t *testing.T) {
 		k2 := hash(k1)
 		k3 := hash(k2)
 		alice.open(boshOpen + " newkey='" + strings.ToUpper(k3) + "'")
-		alice.send("key='"+k2+"'", plainLogin("alice", testPassword), boshAny+`<success .*/></body>`)
-		alice.send("to='example.com' xmpp:restart='true' key='"+k1+"' newkey='"+hash(other)+"'", "", boshAny+`<stream:features>.*`)
-		alice.send("key='"+k1+"'", `<iq type='get'/>`, `<body type='terminate' condition='item-not-found' .*/>`)
+		alice.Send("key='"+k2+"'", xmpptest.Plain("alice", testPassword), boshAny+`<success .*/></body>`)
+		alice.Send("to='example.com' xmpp:restart='true' key='"+k1+"' newkey='"+hash(other)+"'", "", boshAny+`<stream:features>.*`)
+		alice.Send("key='"+k1+"'", `<iq type='get'/>`, `<body type='terminate' condition='item-not-found' .*/>`)
 	})
 }
 
@@ -301,10 +302,10 @@ func TestBoshResumes(t *testing.T) {
 		address := f.web()
 		alice, bob := f.dialBosh(address), f.online("bob", "desk")
 		alice.login("alice", "page")
-		id := alice.send("", `<enable xmlns='urn:xmpp:sm:3' resume='true'/>`, boshAny+`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='([^']+)' max='300'/></body>`)
+		id := alice.Send("", `<enable xmlns='urn:xmpp:sm:3' resume='true'/>`, boshAny+`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='([^']+)' max='300'/></body>`)
 		f.srv.running().bound.find(alice.sid).bosh.Lapse()
 		f.until("the session waits", func() bool { return f.srv.Figures().Hibernated == 1 })
-		bob.send(`<message to='alice@example.com/page'><body>meanwhile</body></message>`)
+		bob.Send(`<message to='alice@example.com/page'><body>meanwhile</body></message>`)
 		s := f.router.session("alice@example.com/page").sink.(*session)
 		f.until("the message waits", func() bool {
 			s.mu.Lock()
@@ -314,7 +315,7 @@ func TestBoshResumes(t *testing.T) {
 		again := f.dialBosh(address)
 		again.open(boshOpen)
 		again.authenticate("alice")
-		again.send("", `<resume xmlns='urn:xmpp:sm:3' h='0' previd='`+id+`'/>`, boshAny+`<resumed xmlns='urn:xmpp:sm:3' .*<body>meanwhile</body></message>.*</body>`)
+		again.Send("", `<resume xmlns='urn:xmpp:sm:3' h='0' previd='`+id+`'/>`, boshAny+`<resumed xmlns='urn:xmpp:sm:3' .*<body>meanwhile</body></message>.*</body>`)
 	})
 }
 
@@ -331,8 +332,8 @@ func TestBoshPause(t *testing.T) {
 		mustMatch(t, <-poll, boshEmpty)
 		bob := f.dialBosh(address)
 		bob.open(strings.Replace(boshOpen, "hold='1'", "hold='0'", 1))
-		bob.send("", plainLogin("bob", testPassword), boshAny+`<success .*/></body>`)
-		bob.send("", "", boshEmpty)
+		bob.Send("", xmpptest.Plain("bob", testPassword), boshAny+`<success .*/></body>`)
+		bob.Send("", "", boshEmpty)
 	})
 }
 
@@ -380,7 +381,7 @@ func TestBoshStops(t *testing.T) {
 	f.held(alice, 1)
 	f.stop()
 	mustMatch(t, <-poll, `<body .*type='terminate' condition='remote-stream-error' .*<system-shutdown .*`)
-	alice.send("", "", `<body type='terminate' condition='system-shutdown' .*/>`)
+	alice.Send("", "", `<body type='terminate' condition='system-shutdown' .*/>`)
 }
 
 // Clients that expect BOSH on a port of its own find it there, over TLS.

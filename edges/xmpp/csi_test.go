@@ -30,10 +30,10 @@ func TestInactiveClientsAreSpared(t *testing.T) {
 		}
 	}
 	sync := func() { // what was sent has been handled
-		c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
 	}
 	s := sink.(*session)
-	c.send(`<inactive xmlns='urn:xmpp:csi:0'/>`)
+	c.Send(`<inactive xmlns='urn:xmpp:csi:0'/>`)
 	f.until("inactive", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.quiet })
 	deliver(presence("bob@example.com/a", "", "<show>away</show>"))
 	deliver(presence("carol@example.com/b", "", ""))
@@ -41,33 +41,33 @@ func TestInactiveClientsAreSpared(t *testing.T) {
 	deliver(message("bob@example.com/a", "state2", `<paused xmlns="http://jabber.org/protocol/chatstates"/>`))
 	deliver(presence("bob@example.com/a", "unavailable", ""))
 	deliver(message("bob@example.com/a", "real", "<body>wake up</body>"))
-	c.expect(`^<presence from="carol@example.com/b"/><message from="bob@example.com/a" type="chat" id="state2">.*</message>` +
+	c.Expect(`^<presence from="carol@example.com/b"/><message from="bob@example.com/a" type="chat" id="state2">.*</message>` +
 		`<presence from="bob@example.com/a" type="unavailable"/><message [^>]*id="real"`)
 	deliver(presence("bob@example.com/a", "", ""))
 	sync()
-	got := c.expect(`.*type="result" id="p"`)
+	got := c.Expect(`.*type="result" id="p"`)
 	if !strings.Contains(got, `<presence from="bob@example.com/a"/>`) {
 		t.Errorf("what is sent must come after what was held back: %s", got)
 	}
 	deliver(presence("bob@example.com/a", "", "<show>dnd</show>"))
-	c.send(`<active xmlns='urn:xmpp:csi:0'/>`)
-	c.expect(`<show>dnd</show>`)
+	c.Send(`<active xmlns='urn:xmpp:csi:0'/>`)
+	c.Expect(`<show>dnd</show>`)
 	deliver(presence("bob@example.com/a", "", "<show>xa</show>"))
-	c.expect(`<show>xa</show>`)
+	c.Expect(`<show>xa</show>`)
 }
 
 func TestHeldStanzasAreBounded(t *testing.T) {
 	f := start(t)
 	c := f.online("alice", "phone")
 	s := f.router.session(c.full).sink.(*session)
-	c.send(`<inactive xmlns='urn:xmpp:csi:0'/>`)
+	c.Send(`<inactive xmlns='urn:xmpp:csi:0'/>`)
 	f.until("inactive", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.quiet })
 	for i := range maxHeld {
 		if err := s.Deliver(presence(fmt.Sprintf("u%d@example.com/x", i), "", "")); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.expect(fmt.Sprintf(`from="u%d@example.com/x"/>`, maxHeld-1))
+	c.Expect(fmt.Sprintf(`from="u%d@example.com/x"/>`, maxHeld-1))
 }
 
 func TestHoldable(t *testing.T) {

@@ -29,15 +29,15 @@ func TestProofOfArrival(t *testing.T) {
 		taken bool
 	}{
 		{"it answers", func(_ *fixture, c *client, ping string) {
-			c.send(`<iq type='result' to='example.com' id='` + ping + `'/>`)
+			c.Send(`<iq type='result' to='example.com' id='` + ping + `'/>`)
 		}, true},
 		{"it answers that it knows no pings", func(_ *fixture, c *client, ping string) {
-			c.send(`<iq type='error' to='example.com' id='` + ping + `'><error type='cancel'><service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>`)
+			c.Send(`<iq type='error' to='example.com' id='` + ping + `'><error type='cancel'><service-unavailable xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>`)
 		}, true},
-		{"it logs out", func(_ *fixture, c *client, _ string) { c.send(`</stream:stream>`) }, true},
+		{"it logs out", func(_ *fixture, c *client, _ string) { c.Send(`</stream:stream>`) }, true},
 		{"it hangs up", func(_ *fixture, c *client, _ string) { c.tcp().CloseWrite() }, true},
 		{"it turns stream management on", func(_ *fixture, c *client, _ string) {
-			c.send(`<enable xmlns='urn:xmpp:sm:3'/><a xmlns='urn:xmpp:sm:3' h='0'/>`)
+			c.Send(`<enable xmlns='urn:xmpp:sm:3'/><a xmlns='urn:xmpp:sm:3' h='0'/>`)
 		}, true},
 		{"the network is gone", func(_ *fixture, c *client, _ string) {
 			c.tcp().SetLinger(0)
@@ -63,8 +63,8 @@ func checkProof(t *testing.T, taken bool, then func(f *fixture, c *client, ping 
 	c := f.online("alice", "desk")
 	s := f.router.session(c.full)
 	f.keep(s, 7)
-	c.expect(`<body>hello</body>`)
-	ping := c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `)
+	c.Expect(`<body>hello</body>`)
+	ping := c.Expect(`<iq [^>]*type="get" id="([^"]*)"><ping `)
 	if n := s.confirmed(); len(n) > 0 {
 		t.Fatalf("%d counts as had before anything shows it", n)
 	}
@@ -91,7 +91,7 @@ func TestOneQuestionForMany(t *testing.T) {
 		}
 		for len(s.confirmed()) < 3*proveAt {
 			before := len(s.confirmed())
-			c.send(`<iq type='result' to='example.com' id='` + c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `) + `'/>`)
+			c.Send(`<iq type='result' to='example.com' id='` + c.Expect(`<iq [^>]*type="get" id="([^"]*)"><ping `) + `'/>`)
 			f.until("the answer counts", func() bool { return len(s.confirmed()) > before })
 		}
 		inner.mu.Lock()
@@ -110,11 +110,11 @@ func TestTalkingIsProof(t *testing.T) {
 		s := f.router.session(c.full)
 		inner := s.sink.(*session)
 		f.keep(s, 7)
-		c.expect(`<iq [^>]*type="get" id="([^"]*)"><ping `)
+		c.Expect(`<iq [^>]*type="get" id="([^"]*)"><ping `)
 		inner.mu.Lock()
 		inner.proof.asked = time.Now().Add(-talkAfter - time.Millisecond)
 		inner.mu.Unlock()
-		c.send(`<presence/>`)
+		c.Send(`<presence/>`)
 		f.until("it has the message", func() bool { return slices.Equal(s.confirmed(), []uint64{7}) })
 	})
 }

@@ -22,8 +22,8 @@ func TestMoveEndsSessionsThatCannotResume(t *testing.T) {
 			t.Errorf("moved %d, then %d", first, rest)
 		}
 		for _, c := range clients {
-			c.expect(want)
-			c.closed()
+			c.Expect(want)
+			c.Closed()
 		}
 		f.until("the sessions end", func() bool { return f.srv.Load().Connected == 0 })
 		f.stop()
@@ -39,11 +39,11 @@ func TestMoveKeepsResumableSessions(t *testing.T) {
 		t.Error("a rebalancing took a client that logged in here")
 	}
 	f.srv.Move(1, false)
-	if rest := c.closed(); strings.Contains(rest, "stream") {
+	if rest := c.Closed(); strings.Contains(rest, "stream") {
 		t.Errorf("the client was told %s", rest)
 	}
 	f.until("the session waits", func() bool { return f.srv.Figures().Hibernated == 1 && f.srv.Load().Connected == 0 })
-	f.resuming("alice", id, 0).expect(`<resumed `)
+	f.resuming("alice", id, 0).Expect(`<resumed `)
 	if load := f.srv.Load(); load != (Load{Connected: 1}) {
 		t.Errorf("after the resumption: %+v", load)
 	}
@@ -55,7 +55,7 @@ func TestRebalancingMovesDisplacedClientsOnce(t *testing.T) {
 		return takeOver(f, q)
 	})
 	for _, want := range []int{1, 0} { // it comes from another node, then returns to this one
-		f.resuming("alice", id, 0).expect(`<resumed `)
+		f.resuming("alice", id, 0).Expect(`<resumed `)
 		if moved := f.srv.Move(1, true); moved != want {
 			t.Errorf("moved %d, want %d", moved, want)
 		}
@@ -69,8 +69,8 @@ func TestClosedPorts(t *testing.T) {
 	if err := f.srv.AcceptClients(false); err != nil {
 		t.Fatal(err)
 	}
-	c.send(`<iq type='set' id='s'><session xmlns='urn:ietf:params:xml:ns:xmpp-session'/></iq>`)
-	c.expect(`<iq [^>]*result`)
+	c.Send(`<iq type='set' id='s'><session xmlns='urn:ietf:params:xml:ns:xmpp-session'/></iq>`)
+	c.Expect(`<iq [^>]*result`)
 	taken, err := net.Listen("tcp", addresses[1].String())
 	if err != nil {
 		t.Fatalf("the port is still open: %v", err)
@@ -88,6 +88,6 @@ func TestClosedPorts(t *testing.T) {
 // resuming returns a client that has asked to resume a session.
 func (f *fixture) resuming(user, id string, h int) *client {
 	c := f.returning(user)
-	c.send(resumeElement(id, h))
+	c.Send(resumeElement(id, h))
 	return c
 }

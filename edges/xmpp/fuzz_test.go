@@ -16,6 +16,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/process/panics"
 	"muster/internal/security/certs"
+	"muster/internal/testutil/xmpptest"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -67,7 +68,7 @@ func fuzzStream(r *run) *stream {
 // FuzzConnection feeds whole connections: whatever a client sends, in whatever pieces, nothing
 // panics, and nothing reaches the router but with the session's own sender.
 func FuzzConnection(f *testing.F) {
-	loggedIn := openStream + plainLogin("alice", testPassword) + strings.TrimPrefix(openStream, "<?xml version='1.0'?>")
+	loggedIn := openStream + xmpptest.Plain("alice", testPassword) + strings.TrimPrefix(openStream, "<?xml version='1.0'?>")
 	bound := loggedIn + `<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>r</resource></bind></iq>`
 	for _, seed := range []string{
 		"", openStream, loggedIn, bound,
@@ -118,7 +119,7 @@ func FuzzBosh(f *testing.F) {
 	body := func(attrs, payload string) string {
 		return `<body xmlns='http://jabber.org/protocol/httpbind' xmlns:xmpp='urn:xmpp:xbosh' ` + attrs + `>` + payload + `</body>` + "\n"
 	}
-	loggedIn := body("rid='1' to='example.com'", "") + body("rid='2' sid='s'", plainLogin("alice", testPassword)) + body("rid='3' sid='s' xmpp:restart='true'", "")
+	loggedIn := body("rid='1' to='example.com'", "") + body("rid='2' sid='s'", xmpptest.Plain("alice", testPassword)) + body("rid='3' sid='s' xmpp:restart='true'", "")
 	for _, seed := range []string{"", loggedIn, body("rid='1' to='example.com' wait='1'", "") + body("rid='3'", "") + body("rid='2' type='terminate'", "<a/>"),
 		loggedIn + body("rid='4' sid='s'", `<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`) + body("rid='5' sid='s' pause='1'", "") + body("rid='5' sid='s'", "<presence/>"),
 	} {

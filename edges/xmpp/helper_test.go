@@ -3,12 +3,9 @@ package xmpp
 import (
 	"context"
 	"crypto/tls"
-	"encoding/base64"
 	"fmt"
-	"io"
 	"log/slog"
 	"net"
-	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -26,6 +23,7 @@ import (
 	"muster/internal/security/certs"
 	"muster/internal/security/scram"
 	"muster/internal/testutil/loopback"
+	"muster/internal/testutil/xmpptest"
 	"muster/log"
 	"muster/router"
 	"muster/router/routertest"
@@ -359,7 +357,7 @@ func testAuth(tb testing.TB) auth.Options {
 func startWithAuth(tb testing.TB, change func(*Options, *auth.Options), settings ...string) *fixture {
 	tb.Helper()
 	n := routertest.Alone(tb, []fsm.Module{cluster.Module(), config.Module()}, nil)
-	n.Cluster.Control.Must(config.AddDomainEntry(testDomain))
+	n.Cluster.Control.Must(config.AddDomainEntry(testDomain), cluster.UpdateEntry(1, "n1.example.net:1", nil))
 	return startOn(tb, n, change, settings...)
 }
 
@@ -431,11 +429,9 @@ func (f *fixture) until(what string, cond func() bool) {
 	}
 }
 
-// client is a hand-made client that can do everything wrong.
+// client is a scripted client of a fixture.
 type client struct {
-	tb   testing.TB
-	conn net.Conn
-	got  strings.Builder // not yet expected
+	*xmpptest.Stream
 	full string
 }
 
@@ -447,8 +443,7 @@ func (f *fixture) dialTo(listener int) *client {
 	if err != nil {
 		f.tb.Fatal(err)
 	}
-	f.tb.Cleanup(func() { c.Close() })
-	return &client{tb: f.tb, conn: c}
+	return &client{Stream: xmpptest.New(f.tb, c)}
 }
 
 func (f *fixture) tlsConfig() *tls.Config {
@@ -456,105 +451,47 @@ func (f *fixture) tlsConfig() *tls.Config {
 }
 
 func (c *client) tcp() *net.TCPConn {
-	if t, ok := c.conn.(*tls.Conn); ok {
+	if t, ok := c.Conn.(*tls.Conn); ok {
 		return t.NetConn().(*net.TCPConn)
 	}
-	return c.conn.(*net.TCPConn)
+	return c.Conn.(*net.TCPConn)
 }
 
 // tlsClient negotiates TLS from the first byte on.
 func tlsClient(f *fixture, c *client) net.Conn {
-	c.tb.Helper()
-	t := tls.Client(c.conn, f.tlsConfig())
+	c.TB.Helper()
+	t := tls.Client(c.Conn, f.tlsConfig())
 	if err := t.Handshake(); err != nil {
-		c.tb.Fatal(err)
+		c.TB.Fatal(err)
 	}
 	return t
 }
 
 const openStream = `<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='example.com' version='1.0'>`
 
-func (c *client) send(s string) {
-	c.tb.Helper()
-	_ = c.conn.SetWriteDeadline(time.Now().Add(testPatience))
-	if _, err := io.WriteString(c.conn, s); err != nil {
-		c.tb.Fatalf("send: %v", err)
-	}
-}
-
-// expect reads until pattern matches and returns its first group, or all; what came before it is dropped.
-func (c *client) expect(pattern string) string {
-	c.tb.Helper()
-	re := regexp.MustCompile(pattern)
-	buf := make([]byte, 4096)
-	end := time.Now().Add(testPatience)
-	for {
-		if m := re.FindStringSubmatchIndex(c.got.String()); m != nil {
-			all := c.got.String()
-			c.got.Reset()
-			c.got.WriteString(all[m[1]:])
-			if len(m) > 2 {
-				return all[m[2]:m[3]]
-			}
-			return all[m[0]:m[1]]
-		}
-		_ = c.conn.SetReadDeadline(end)
-		n, err := c.conn.Read(buf)
-		c.got.Write(buf[:n])
-		if err != nil && n == 0 {
-			c.tb.Fatalf("expected %s; got %q and %v", pattern, c.got.String(), err)
-		}
-	}
-}
-
-// closed reads until the server hangs up, and returns the rest.
-func (c *client) closed() string {
-	c.tb.Helper()
-	_ = c.conn.SetReadDeadline(time.Now().Add(testPatience))
-	rest, err := io.ReadAll(c.conn)
-	if err, ok := err.(net.Error); ok && err.Timeout() {
-		c.tb.Fatalf("the server did not hang up; got %q %q", c.got.String(), rest)
-	}
-	return c.got.String() + string(rest)
-}
-
 func (c *client) startTLS(f *fixture) {
-	c.tb.Helper()
-	c.send(openStream)
-	c.expect(`<starttls [^>]*><required/></starttls></stream:features>`)
-	c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-	c.expect(`<proceed [^>]*/>`)
+	c.TB.Helper()
+	c.Send(openStream)
+	c.Expect(`<starttls [^>]*><required/></starttls></stream:features>`)
+	c.Send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
+	c.Expect(`<proceed [^>]*/>`)
 	c.secure(f)
 }
 
 func (c *client) secure(f *fixture) {
-	c.tb.Helper()
-	t := tls.Client(c.conn, f.tlsConfig())
-	if err := t.Handshake(); err != nil {
-		c.tb.Fatal(err)
-	}
-	c.conn = t
-	c.send(openStream)
-	c.expect(`</stream:features>`)
-}
-
-func plainLogin(user, password string) string {
-	return `<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>` +
-		base64.StdEncoding.EncodeToString([]byte("\x00"+user+"\x00"+password)) + `</auth>`
+	c.TB.Helper()
+	c.Conn = tlsClient(f, c)
+	c.Open(openStream)
 }
 
 func (c *client) login(user string) {
-	c.tb.Helper()
-	c.send(plainLogin(user, testPassword))
-	c.expect(`<success [^>]*/>`)
-	c.send(openStream)
-	c.expect(`</stream:features>`)
+	c.TB.Helper()
+	c.Login(openStream, user, testPassword)
 }
 
 func (c *client) bind(resource string) {
-	c.tb.Helper()
-	c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>` + resource + `</resource></bind></iq>`)
-	c.full = c.expect(`<jid>([^<]*)</jid></bind></iq>`)
+	c.TB.Helper()
+	c.full = c.Bind(resource)
 }
 
 // online returns a logged-in client with a session.

@@ -26,7 +26,7 @@ var bombs = map[string]string{
 // stages bring a client to each stage of a stream.
 func (f *fixture) stages() map[string]func() *client {
 	return map[string]func() *client{
-		"before TLS":   func() *client { c := f.dial(); c.send(openStream); c.expect(`</stream:features>`); return c },
+		"before TLS":   func() *client { c := f.dial(); c.Send(openStream); c.Expect(`</stream:features>`); return c },
 		"before login": func() *client { c, _ := f.beforeLogin(); return c },
 		"before bind":  func() *client { return f.returning("alice") },
 		"in a session": func() *client { return f.online("alice", "") },
@@ -44,13 +44,13 @@ func TestBombsAreRefusedAtOnce(t *testing.T) {
 					for range 5 {
 						c := f.stages()[stage]()
 						begin := time.Now()
-						_, _ = c.conn.Write([]byte(bomb)) // the server may close after the first TLS record
-						c.expect(`<stream:error><(restricted-xml|not-well-formed) `)
-						if rest := c.closed(); !strings.HasSuffix(rest, closeTag) {
+						_, _ = c.Conn.Write([]byte(bomb)) // the server may close after the first TLS record
+						c.Expect(`<stream:error><(restricted-xml|not-well-formed) `)
+						if rest := c.Closed(); !strings.HasSuffix(rest, closeTag) {
 							t.Fatalf("not closed: %q", rest)
 						}
 						took = append(took, time.Since(begin))
-						c.conn.Close()
+						c.Conn.Close()
 					}
 					if slices.Min(took) > 100*time.Millisecond {
 						t.Errorf("took %v", took)
@@ -77,9 +77,9 @@ func TestBombsLeaveNothing(t *testing.T) {
 	throw := func(n int) {
 		for range n {
 			c := f.dial()
-			c.send(openStream + bombs["entities"])
-			c.expect(`<restricted-xml `)
-			c.conn.Close()
+			c.Send(openStream + bombs["entities"])
+			c.Expect(`<restricted-xml `)
+			c.Conn.Close()
 		}
 		f.until("all are gone", func() bool { return f.srv.Figures().Connections == 0 })
 	}
@@ -101,10 +101,10 @@ func TestStanzaSizes(t *testing.T) {
 		return open + strings.Repeat("x", size-len(open)-len(end)) + end
 	}
 	c := f.online("alice", "desk")
-	c.send(wrap(MaxStanzaBytes))
+	c.Send(wrap(MaxStanzaBytes))
 	f.until("the largest stanza arrives", func() bool { return len(f.router.packets()) == 1 })
-	_, _ = c.conn.Write([]byte(wrap(MaxStanzaBytes + 1)))
-	c.expect(`<stream:error><policy-violation `)
+	_, _ = c.Conn.Write([]byte(wrap(MaxStanzaBytes + 1)))
+	c.Expect(`<stream:error><policy-violation `)
 	if n := len(f.router.packets()); n != 1 {
 		t.Errorf("%d stanzas arrived", n)
 	}
@@ -114,7 +114,7 @@ func TestStanzaSizes(t *testing.T) {
 func TestSlowStanza(t *testing.T) {
 	f := start(t)
 	c := f.online("alice", "desk")
-	c.send(`<message><body>`)
+	c.Send(`<message><body>`)
 	var st *stream
 	f.until("it has begun", func() bool {
 		st = f.srv.running().streams.all()[0]
@@ -127,7 +127,7 @@ func TestSlowStanza(t *testing.T) {
 	}
 	p.now = p.now.Add(partialTimeout)
 	st.check(p)
-	c.expect(`<stream:error><policy-violation .*too long`)
+	c.Expect(`<stream:error><policy-violation .*too long`)
 }
 
 // TestFloodBeforeLogin: who does not log in may not go on sending, whatever it sends.
@@ -140,11 +140,11 @@ func TestFloodBeforeLogin(t *testing.T) {
 			f := start(t)
 			c, _ := f.beforeLogin()
 			for range 2 * maxBytesBefore / 4000 {
-				if _, err := io.WriteString(c.conn, piece); err != nil {
+				if _, err := io.WriteString(c.Conn, piece); err != nil {
 					break
 				}
 			}
-			c.expect(`<stream:error><policy-violation `)
+			c.Expect(`<stream:error><policy-violation `)
 		})
 	}
 }
@@ -156,16 +156,16 @@ func TestStartTLSOnce(t *testing.T) {
 	if strings.Contains(features, "starttls") {
 		t.Errorf("offered: %s", features)
 	}
-	c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-	c.expect(`^<stream:error><not-authorized `)
+	c.Send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
+	c.Expect(`^<stream:error><not-authorized `)
 }
 
 // TestNothingButTLSInClear: neither mechanisms nor anything else is offered before it (S10).
 func TestNothingButTLSInClear(t *testing.T) {
 	f := start(t)
 	c := f.dial()
-	c.send(openStream)
-	got := c.expect(`<stream:features>(.*)</stream:features>`)
+	c.Send(openStream)
+	got := c.Expect(`<stream:features>(.*)</stream:features>`)
 	if got != `<starttls xmlns='`+stanza.NSTLS+`'><required/></starttls>` {
 		t.Errorf("offered: %s", got)
 	}
@@ -184,8 +184,8 @@ func TestDowngrade(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, _ := f.in(t).beforeLogin()
-			c.send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='` + tt.mechanism + `'>` + base64.StdEncoding.EncodeToString([]byte(tt.first)) + `</auth>`)
-			c.expect(`^` + tt.want)
+			c.Send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='` + tt.mechanism + `'>` + base64.StdEncoding.EncodeToString([]byte(tt.first)) + `</auth>`)
+			c.Expect(`^` + tt.want)
 		})
 	}
 }
@@ -196,10 +196,10 @@ func TestHundredUnauthenticated(t *testing.T) {
 	f.online("alice", "desk")
 	open := make([]net.Conn, 0, 100)
 	for range 100 {
-		open = append(open, f.dial().conn)
+		open = append(open, f.dial().Conn)
 	}
 	f.until("all are in", func() bool { return f.srv.Figures().Unauthenticated == 100 })
-	if got := f.dial().closed(); got != "" {
+	if got := f.dial().Closed(); got != "" {
 		t.Errorf("one more was answered: %s", got)
 	}
 	if m := f.srv.Figures(); m.Refused[string(refusedAddress)] != 1 || m.Unauthenticated != 100 {
@@ -221,11 +221,11 @@ func TestPanicsWhileWriting(t *testing.T) {
 		t.Fatal(err)
 	}
 	s.wait(t)
-	c.closed()
+	c.Closed()
 	f.until("the stream is gone", func() bool { m := f.srv.Figures(); return m.Connections == 0 && m.Sessions == 0 })
 	bystander := f.online("bob", "desk")
-	bystander.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	bystander.expect(`type="result" id="p"`)
+	bystander.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	bystander.Expect(`type="result" id="p"`)
 	if m := f.srv.Figures(); m.Panics == 0 {
 		t.Error("not counted")
 	}

@@ -17,6 +17,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/security/scram"
+	"muster/internal/testutil/xmpptest"
 	"muster/router"
 	"muster/router/routertest"
 )
@@ -64,24 +65,24 @@ func startReal(t *testing.T) *fixture {
 func TestOnTheRealRouter(t *testing.T) {
 	f := startReal(t)
 	alice, bob := f.online("alice", "desk"), f.online("bob", "phone")
-	alice.send(`<iq type='get' id='p1' to='example.com'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	alice.expect(`<iq [^>]*type="result" id="p1"`)
-	alice.send(`<message to='bob@example.com/phone' type='chat' id='m1'><body>hello</body></message>`)
-	bob.expect(`<message from="alice@example.com/desk" to="bob@example.com/phone" type="chat" id="m1"><body>hello</body></message>`)
-	alice.send(`<message to='carol@example.com' type='chat' id='m2'><body>hello</body></message>`)
-	alice.expect(`<message [^>]*type="error" id="m2".*<service-unavailable`)
+	alice.Send(`<iq type='get' id='p1' to='example.com'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	alice.Expect(`<iq [^>]*type="result" id="p1"`)
+	alice.Send(`<message to='bob@example.com/phone' type='chat' id='m1'><body>hello</body></message>`)
+	bob.Expect(`<message from="alice@example.com/desk" to="bob@example.com/phone" type="chat" id="m1"><body>hello</body></message>`)
+	alice.Send(`<message to='carol@example.com' type='chat' id='m2'><body>hello</body></message>`)
+	alice.Expect(`<message [^>]*type="error" id="m2".*<service-unavailable`)
 	t.Run("a disabled account", func(t *testing.T) {
 		c := f.in(t).dial()
 		c.startTLS(f)
-		c.send(plainLogin("carol", testPassword))
-		c.expect(`<failure [^>]*><account-disabled/>`)
+		c.Send(xmpptest.Plain("carol", testPassword))
+		c.Expect(`<failure [^>]*><account-disabled/>`)
 	})
 	t.Run("a conflict", func(t *testing.T) {
 		f := f.in(t)
 		old := f.online("alice", "twice")
 		f.online("alice", "twice")
-		old.expect(`<stream:error><conflict`)
-		old.closed()
+		old.Expect(`<stream:error><conflict`)
+		old.Closed()
 	})
 }
 
@@ -90,11 +91,11 @@ func TestRealRouterBouncesAfterExpiry(t *testing.T) {
 		f := startReal(t)
 		alice, bob := f.online("alice", "desk"), f.online("bob", "phone")
 		f.set("c2s.resume_timeout", "1s")
-		bob.send(enableResume)
-		bob.expect(`<enabled `)
+		bob.Send(enableResume)
+		bob.Expect(`<enabled `)
 		f.drop(bob)
-		alice.send(`<message to='bob@example.com/phone' type='chat' id='m3'><body>too late</body></message>`)
-		alice.expect(`<message [^>]*type="error" id="m3".*<service-unavailable`)
+		alice.Send(`<message to='bob@example.com/phone' type='chat' id='m3'><body>too late</body></message>`)
+		alice.Expect(`<message [^>]*type="error" id="m3".*<service-unavailable`)
 	})
 }
 
@@ -105,8 +106,8 @@ func TestRegisterThenLogIn(t *testing.T) {
 	if strings.Contains(features, registerFeature) {
 		t.Errorf("offered by default: %s", features)
 	}
-	c.send(registerRequest("dora", testPassword))
-	c.expect(`<stream:error><not-authorized `)
+	c.Send(registerRequest("dora", testPassword))
+	c.Expect(`<stream:error><not-authorized `)
 	f.set("register.enabled", "true")
 	f.set("register.per_address_per_hour", "2")
 	f.set("account.min_password_length", "6") // for testPassword
@@ -117,8 +118,8 @@ func TestRegisterThenLogIn(t *testing.T) {
 	for _, tt := range []struct{ name, want string }{
 		{"dora", `type="result" id="r"/>`}, {"Dora", `<conflict `}, {"alice", `<conflict `}, {"emil", `type="result" id="r"/>`}, {"frieda", `type="wait"><resource-constraint `},
 	} {
-		c.send(registerRequest(tt.name, testPassword))
-		c.expect(tt.want)
+		c.Send(registerRequest(tt.name, testPassword))
+		c.Expect(tt.want)
 	}
 	f.online("dora", "desk")
 	if _, err := foreign(t, f, "emil", testPassword, msasl.ScramSha256Plus, f.tlsConfig()); err != nil {

@@ -17,6 +17,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/testutil/xmpptest"
 	"muster/router/stanza"
 )
 
@@ -25,27 +26,27 @@ func TestLineEndsBetweenElements(t *testing.T) {
 	f := start(t)
 	const bind = "<iq type='set' id='b'>\n <bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'>\n<resource>\n</resource>\n</bind>\n</iq>\n"
 	c := f.dial()
-	c.send(openStream + "\n")
-	c.expect(`</stream:features>`)
-	c.send("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>\n")
-	c.expect(`<proceed [^>]*/>`)
+	c.Send(openStream + "\n")
+	c.Expect(`</stream:features>`)
+	c.Send("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>\n")
+	c.Expect(`<proceed [^>]*/>`)
 	c.secure(f)
-	c.send("\n" + plainLogin("alice", testPassword))
-	c.send("\n")
-	c.expect(`<success [^>]*/>`)
-	c.send("\r\n" + openStream + "\n")
-	c.expect(`</stream:features>`)
-	c.send(bind)
-	c.expect(`<jid>alice@example.com/made-0</jid>`)
+	c.Send("\n" + xmpptest.Plain("alice", testPassword))
+	c.Send("\n")
+	c.Expect(`<success [^>]*/>`)
+	c.Send("\r\n" + openStream + "\n")
+	c.Expect(`</stream:features>`)
+	c.Send(bind)
+	c.Expect(`<jid>alice@example.com/made-0</jid>`)
 
 	c, _ = f.secured("")
-	c.send(authenticate("PLAIN", "-") + "\n")
-	c.expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
-	c.send("\n")
-	c.send("<response xmlns='urn:xmpp:sasl:2'>" + b64("\x00alice\x00"+testPassword) + "</response>\n")
-	c.expect(`<success xmlns='urn:xmpp:sasl:2'>.*</stream:features>`)
-	c.send(bind)
-	c.expect(`<jid>alice@example.com/made-1</jid>`)
+	c.Send(authenticate("PLAIN", "-") + "\n")
+	c.Expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
+	c.Send("\n")
+	c.Send("<response xmlns='urn:xmpp:sasl:2'>" + b64("\x00alice\x00"+testPassword) + "</response>\n")
+	c.Expect(`<success xmlns='urn:xmpp:sasl:2'>.*</stream:features>`)
+	c.Send(bind)
+	c.Expect(`<jid>alice@example.com/made-1</jid>`)
 }
 
 // TestStreamManagementBeforeLogin: it fails, and the client can log in all the same (XEP-0198 section 3).
@@ -53,21 +54,21 @@ func TestStreamManagementBeforeLogin(t *testing.T) {
 	f := start(t)
 	const failed = `<failed xmlns='urn:xmpp:sm:3'><unexpected-request `
 	c := f.dial()
-	c.send(openStream)
-	c.expect(`</stream:features>`)
-	c.send(enableResume)
-	c.expect(failed)
-	c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-	c.expect(`<proceed [^>]*/>`)
+	c.Send(openStream)
+	c.Expect(`</stream:features>`)
+	c.Send(enableResume)
+	c.Expect(failed)
+	c.Send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
+	c.Expect(`<proceed [^>]*/>`)
 	c.secure(f)
-	c.send(enableResume)
-	c.expect(failed)
+	c.Send(enableResume)
+	c.Expect(failed)
 	c.login("alice")
-	c.send(enableResume)
-	c.expect(failed)
+	c.Send(enableResume)
+	c.Expect(failed)
 	c.bind("desk")
-	c.send(enableResume)
-	c.expect(`<enabled `)
+	c.Send(enableResume)
+	c.Expect(`<enabled `)
 }
 
 type oneCertificate struct{ tls.Certificate }
@@ -101,9 +102,9 @@ func TestEndPointBinding(t *testing.T) {
 				o.Certs = oneCertificate{tls.Certificate{Certificate: [][]byte{raw}, PrivateKey: tt.key}}
 			})
 			c := f.dialTo(1)
-			c.conn = tls.Client(c.conn, &tls.Config{InsecureSkipVerify: true}) // it is self-signed
-			c.send(openStream)
-			features := c.expect(`<stream:features>.*</stream:features>`)
+			c.Conn = tls.Client(c.Conn, &tls.Config{InsecureSkipVerify: true}) // it is self-signed
+			c.Send(openStream)
+			features := c.Expect(`<stream:features>.*</stream:features>`)
 			if got := strings.Contains(features, "tls-server-end-point"); got != tt.offered {
 				t.Errorf("offered: %v in %s", got, features)
 			}
@@ -133,27 +134,10 @@ func TestLargeRosterAtLogin(t *testing.T) {
 		return nil
 	}
 	c := f.online("alice", "desk")
-	c.send("<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>")
-	c.read("</query></iq>")
-	c.send("<presence/>")
-	c.read(" id=\"" + strconv.Itoa(contacts-1) + "\"")
-}
-
-// read drops what comes up to the end of text; unlike expect it is quick where that is much.
-func (c *client) read(text string) {
-	c.tb.Helper()
-	tail := c.got.String()
-	c.got.Reset()
-	buf := make([]byte, 64<<10)
-	for !strings.Contains(tail, text) {
-		_ = c.conn.SetReadDeadline(time.Now().Add(testPatience))
-		n, err := c.conn.Read(buf)
-		if err != nil {
-			c.tb.Fatalf("waiting for %s: %v after %q", text, err, tail[max(0, len(tail)-300):])
-		}
-		tail = tail[max(0, len(tail)-len(text)):] + string(buf[:n])
-	}
-	c.got.WriteString(tail[strings.Index(tail, text)+len(text):])
+	c.Send("<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>")
+	c.Until("</query></iq>")
+	c.Send("<presence/>")
+	c.Until(" id=\"" + strconv.Itoa(contacts-1) + "\"")
 }
 
 // TestClientHangsUpFirst: after the end of both streams the connection stays until the client closes it, or a moment is over.
@@ -162,21 +146,21 @@ func TestClientHangsUpFirst(t *testing.T) {
 		f := start(t)
 		f.srv.partingTime = time.Hour
 		c := f.online("alice", "desk")
-		c.send("</stream:stream>")
-		c.expect("</stream:stream>")
+		c.Send("</stream:stream>")
+		c.Expect("</stream:stream>")
 		f.router.session("alice@example.com/desk").wait(t) // it is over for everybody else
-		_ = c.conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
-		if _, err := c.conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
+		_ = c.Conn.SetReadDeadline(time.Now().Add(50 * time.Millisecond))
+		if _, err := c.Conn.Read(make([]byte, 1)); !errors.Is(err, os.ErrDeadlineExceeded) {
 			t.Errorf("the server hung up first: %v", err)
 		}
-		c.conn.Close()
+		c.Conn.Close()
 		f.until("the server lets go of the connection", func() bool { return f.srv.running().streams.count() == 0 })
 
 		f = start(t)
 		f.srv.partingTime = time.Millisecond
 		c = f.online("alice", "desk")
-		c.send("</stream:stream>")
-		if rest := c.closed(); rest != "</stream:stream>" {
+		c.Send("</stream:stream>")
+		if rest := c.Closed(); rest != "</stream:stream>" {
 			t.Errorf("got %q", rest)
 		}
 	})

@@ -10,6 +10,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/testutil/xmpptest"
 	"muster/router/stanza"
 )
 
@@ -102,11 +103,11 @@ func TestFiveTries(t *testing.T) {
 	c := f.dial()
 	c.startTLS(f)
 	for range maxTries {
-		c.send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='X'/>`)
-		c.expect(`<failure [^>]*><invalid-mechanism/>`)
+		c.Send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='X'/>`)
+		c.Expect(`<failure [^>]*><invalid-mechanism/>`)
 	}
-	c.expect(`<stream:error><policy-violation`)
-	c.closed()
+	c.Expect(`<stream:error><policy-violation`)
+	c.Closed()
 }
 
 // TestSlowLoris: nobody holds a connection by sending a byte now and then (S14).
@@ -122,14 +123,14 @@ func TestSlowLoris(t *testing.T) {
 		begin := time.Now()
 		go func() {
 			for _, b := range []byte(s) {
-				if _, err := c.conn.Write([]byte{b}); err != nil {
+				if _, err := c.Conn.Write([]byte{b}); err != nil {
 					return
 				}
 				time.Sleep(20 * time.Millisecond)
 			}
 		}()
-		c.expect(`<stream:error><connection-timeout`)
-		c.closed()
+		c.Expect(`<stream:error><connection-timeout`)
+		c.Closed()
 		return time.Since(begin)
 	}
 	for _, tt := range []struct {
@@ -139,7 +140,7 @@ func TestSlowLoris(t *testing.T) {
 		most  time.Duration
 	}{
 		{"in the header", func(*fixture, *client) {}, openStream, 2 * time.Second},
-		{"before TLS", func(_ *fixture, c *client) { c.send(openStream); c.expect(`</stream:features>`) }, strings.Repeat(" ", 200), 3 * time.Second},
+		{"before TLS", func(_ *fixture, c *client) { c.Send(openStream); c.Expect(`</stream:features>`) }, strings.Repeat(" ", 200), 3 * time.Second},
 		{"in the login", func(f *fixture, c *client) { c.startTLS(f) }, "<auth>" + strings.Repeat("A", 200), 3 * time.Second},
 		{"before the bind", func(f *fixture, c *client) { c.startTLS(f); c.login("alice") }, strings.Repeat(" ", 200), 3 * time.Second},
 	} {
@@ -159,8 +160,8 @@ func TestSlowLoris(t *testing.T) {
 		timed(t, func(t *testing.T) {
 			f := start(t, settings...)
 			c := f.dialTo(1)
-			c.send("\x16\x03\x01")
-			c.closed()
+			c.Send("\x16\x03\x01")
+			c.Closed()
 			awaitRelease(f)
 		})
 	})
@@ -171,24 +172,24 @@ func TestTooManyUnauthenticated(t *testing.T) {
 	f.online("alice", "desk") // does not count any more
 	open := []*client{f.dial(), f.dial(), f.dial()}
 	for _, c := range open {
-		c.send(openStream)
-		c.expect(`</stream:features>`)
+		c.Send(openStream)
+		c.Expect(`</stream:features>`)
 	}
-	if got := f.dial().closed(); got != "" {
+	if got := f.dial().Closed(); got != "" {
 		t.Errorf("answered: %s", got)
 	}
 	if n := f.srv.Figures().Refused["unauthenticated_per_address"]; n != 1 {
 		t.Errorf("%d refused", n)
 	}
-	open[0].conn.Close()
+	open[0].Conn.Close()
 	f.until("one has left", func() bool { return f.srv.Figures().Unauthenticated == 2 })
 	c := f.dial()
-	c.send(openStream)
-	c.expect(`</stream:features>`)
+	c.Send(openStream)
+	c.Expect(`</stream:features>`)
 	f.set("c2s.unlimited_networks", "127.0.0.0/8")
 	c = f.dial()
-	c.send(openStream)
-	c.expect(`</stream:features>`)
+	c.Send(openStream)
+	c.Expect(`</stream:features>`)
 }
 
 // TestThrottle: a flood is read late, not dropped, and an administrator's is not.
@@ -207,8 +208,8 @@ func TestThrottle(t *testing.T) {
 				c := f.online(tt.user, "desk")
 				before := f.srv.Figures().Throttled
 				begin := time.Now()
-				c.send(b.String() + `<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-				c.expect(`id="p"`)
+				c.Send(b.String() + `<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+				c.Expect(`id="p"`)
 				took, throttled := time.Since(begin), f.srv.Figures().Throttled > before
 				if throttled != tt.slow || tt.slow && took < 250*time.Millisecond {
 					t.Errorf("took %v, throttled %v", took, throttled)
@@ -238,7 +239,7 @@ func TestAnswersToPushesAreFree(t *testing.T) {
 
 				before := f.srv.Figures().Throttled
 				for n := range answers {
-					c.send(`<iq type='result' id='push-0123456789ABCDEFGHIJKLMNOP' to='alice@example.com'/>`)
+					c.Send(`<iq type='result' id='push-0123456789ABCDEFGHIJKLMNOP' to='alice@example.com'/>`)
 					f.until("the answer is read", func() bool { return len(f.router.packets()) > n })
 				}
 				if throttled := f.srv.Figures().Throttled > before; throttled != (pushes == 0) {
@@ -254,8 +255,8 @@ func TestByteRate(t *testing.T) {
 		f := start(t, "c2s.byte_rate", "100000", "c2s.byte_burst", "4096")
 		c := f.online("alice", "desk")
 		begin := time.Now()
-		c.send(`<message to='x@example.com'><body>` + strings.Repeat("x", 50_000) + `</body></message><iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-		c.expect(`id="p"`)
+		c.Send(`<message to='x@example.com'><body>` + strings.Repeat("x", 50_000) + `</body></message><iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		c.Expect(`id="p"`)
 		if took := time.Since(begin); took < 400*time.Millisecond {
 			t.Errorf("took %v", took)
 		}
@@ -276,13 +277,13 @@ func TestPanicsAreContained(t *testing.T) {
 		return f.router.session("bob@example.com/desk").sink.Deliver(p)
 	}
 	f.router.mu.Unlock()
-	c.send(`<message to='x@example.com' id='boom'/>`)
-	c.expect(`<stream:error><internal-server-error`)
-	c.closed()
+	c.Send(`<message to='x@example.com' id='boom'/>`)
+	c.Expect(`<stream:error><internal-server-error`)
+	c.Closed()
 	s.wait(t)
-	bystander.send(`<message to='bob@example.com/desk' id='fine'/>`)
-	bystander.expect(`id="fine"`)
-	c.conn.Close()
+	bystander.Send(`<message to='bob@example.com/desk' id='fine'/>`)
+	bystander.Expect(`id="fine"`)
+	c.Conn.Close()
 	f.until("the stream is gone", func() bool { return f.srv.Figures().Connections == 1 })
 	if n := f.srv.Figures().Panics; n != 1 {
 		t.Errorf("%d panics", n)
@@ -307,8 +308,8 @@ func TestBindErrors(t *testing.T) {
 			f.router.bindErr = tt.err
 			f.router.mu.Unlock()
 			c := f.returning("alice")
-			c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
-			c.expect(`<iq [^>]*type="error" id="b"[^>]*>` + tt.want)
+			c.Send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+			c.Expect(`<iq [^>]*type="error" id="b"[^>]*>` + tt.want)
 			f.router.mu.Lock()
 			f.router.bindErr = nil
 			f.router.mu.Unlock()
@@ -317,9 +318,9 @@ func TestBindErrors(t *testing.T) {
 	}
 	t.Run("bad resource", func(t *testing.T) {
 		c := f.in(t).returning("alice")
-		c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>` + strings.Repeat("x", jid.MaxPart+1) + `</resource></bind></iq>`)
-		c.expect(`type="error" id="b"[^>]*><error type="modify"><bad-request`)
-		c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
-		c.expect(`<jid>alice@example.com/made-`)
+		c.Send(xmpptest.BindRequest(strings.Repeat("x", jid.MaxPart+1)))
+		c.Expect(`type="error" id="b"[^>]*><error type="modify"><bad-request`)
+		c.Send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+		c.Expect(`<jid>alice@example.com/made-`)
 	})
 }

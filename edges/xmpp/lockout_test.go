@@ -8,6 +8,7 @@ import (
 	"muster/auth"
 	"muster/auth/history"
 	"muster/fsm/fsmtest"
+	"muster/internal/testutil/xmpptest"
 	"muster/monitor"
 )
 
@@ -33,8 +34,8 @@ func TestBruteForce(t *testing.T) {
 	try := func(user, password string) string {
 		c := f.dial()
 		c.startTLS(f)
-		c.send(plainLogin(user, password))
-		return c.expect(`<(?:failure [^>]*><([a-z-]+/>(?:<text [^>]*>[^<]*)?)|success)`)
+		c.Send(xmpptest.Plain(user, password))
+		return c.Expect(`<(?:failure [^>]*><([a-z-]+/>(?:<text [^>]*>[^<]*)?)|success)`)
 	}
 	f.online("bob", "desk")
 	for i := range pairLimit {
@@ -79,7 +80,7 @@ func TestClientsAreNamed(t *testing.T) {
 	book := history.New(fsmtest.NewStore())
 	f := startWithAuth(t, func(_ *Options, o *auth.Options) { o.History = book })
 	c, _ := f.secured("")
-	c.send(plain("alice", userAgent(agentOne), bind2()))
+	c.Send(plain("alice", userAgent(agentOne), bind2()))
 	c.welcomed()
 	f.until("it is on record", func() bool { return len(book.Of("alice@"+testDomain).Logins) == 1 })
 	if v := book.Of("alice@" + testDomain).Logins[0]; v.Client != "Muster's test on desk" {

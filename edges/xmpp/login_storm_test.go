@@ -167,11 +167,11 @@ func TestUnrecognizedWebSocketQueuesAfterTLS(t *testing.T) {
 		s.protocols = nil
 		free := s.busy()
 		c := s.dialWeb(s.https)
-		c.send(webOpen)
+		c.Send(webOpen)
 		s.until("it waits", func() bool { return s.srv.Figures().LoginsWaiting == 1 })
 
 		free()
-		c.expect(webOpened)
+		c.Expect(webOpened)
 	})
 }
 
@@ -196,13 +196,13 @@ func TestSlowClientsLoseTheirSlots(t *testing.T) {
 	simulateStorm(t, func(t *testing.T, s *storm) {
 		var all sync.WaitGroup
 		for i := range rounds * slotsPerTurn {
-			s.dialTo(1).send("\x16\x03\x01\x02\x00\x01\x00") // part of a ClientHello
+			s.dialTo(1).Send("\x16\x03\x01\x02\x00\x01\x00") // part of a ClientHello
 			all.Go(func() {
 				c := s.dialTo(1)
 				c.secure(s.fixture)
 				for range 40 {
 					time.Sleep(minGrace / 2)
-					c.send(" ")
+					c.Send(" ")
 				}
 				c.login("alice")
 				c.bind(fmt.Sprint("r", i))
@@ -295,7 +295,7 @@ func TestDistantClientsKeepTheClusterBusy(t *testing.T) {
 			for i := range clients {
 				all.Go(func() {
 					c := s.dialTo(1)
-					c.conn = distantConn{c.conn, roundTrip}
+					c.Conn = distantConn{c.Conn, roundTrip}
 					c.secure(s.fixture)
 					c.login("alice")
 					c.bind(fmt.Sprint("r", i))
@@ -321,10 +321,10 @@ func TestAdmittedLoginsAreFinished(t *testing.T) {
 		var all sync.WaitGroup
 		for i := range 3 {
 			c := s.dialTo(1)
-			c.conn = tlsClient(s.fixture, c)
+			c.Conn = tlsClient(s.fixture, c)
 			all.Go(func() {
 				time.Sleep(time.Second)
-				c.send(openStream)
+				c.Send(openStream)
 				c.login("alice")
 				c.bind(fmt.Sprint("r", i))
 			})
@@ -345,7 +345,7 @@ func TestLoginTimeoutEndsTheWaitToBind(t *testing.T) {
 		s.set("c2s.login_timeout", "30s")
 		c := s.returning("alice")
 		defer s.busy()()
-		c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+		c.Send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
 		s.until("it waits", func() bool { return s.srv.Figures().LoginsWaiting == 1 })
 
 		time.Sleep(time.Minute)
@@ -363,7 +363,7 @@ func TestLoginsYieldToTheBacklogOfConnectedClients(t *testing.T) {
 		for range 10 {
 			config := s.tlsConfig()
 			config.NextProtos = nil
-			all.Go(func() { _ = tls.Client(s.dialTo(1).conn, config).Handshake() })
+			all.Go(func() { _ = tls.Client(s.dialTo(1).Conn, config).Handshake() })
 		}
 		time.Sleep(5 * time.Second)
 

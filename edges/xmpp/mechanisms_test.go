@@ -12,6 +12,7 @@ import (
 	"muster/auth/sasl"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/testutil/xmpptest"
 )
 
 // organisation has a directory that knows dora, and takes its time.
@@ -52,17 +53,17 @@ func TestMechanismsBesideADirectory(t *testing.T) {
 	}, "c2s.login_share", "1")
 	for from, scram := range map[string]bool{"": false, "alice": false, "bob": true, "dora": false, "nobody": false} {
 		c := f.dial()
-		c.send(openStream)
-		c.expect(`</stream:features>`)
-		c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-		c.expect(`<proceed [^>]*/>`)
-		c.conn = tls.Client(c.conn, f.tlsConfig())
+		c.Send(openStream)
+		c.Expect(`</stream:features>`)
+		c.Send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
+		c.Expect(`<proceed [^>]*/>`)
+		c.Conn = tls.Client(c.Conn, f.tlsConfig())
 		header := "<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0' to='" + testDomain + "'"
 		if from != "" {
 			header += " from='" + from + "@" + testDomain + "'"
 		}
-		c.send(header + ">")
-		got := c.expect(`(<mechanisms.*)</stream:features>`)
+		c.Send(header + ">")
+		got := c.Expect(`(<mechanisms.*)</stream:features>`)
 		if strings.Contains(got, "<mechanism>SCRAM") != scram || strings.Count(got, "<mechanism>PLAIN<") != 2 {
 			t.Errorf("%q is offered %s", from, got)
 		}
@@ -70,10 +71,10 @@ func TestMechanismsBesideADirectory(t *testing.T) {
 
 	dora, bob := f.dial(), f.dial()
 	dora.startTLS(f)
-	dora.send(plainLogin("dora", "theirs"))
+	dora.Send(xmpptest.Plain("dora", "theirs"))
 	bob.startTLS(f) // the directory takes its time for dora, and the node has one turn for all
 	bob.login("bob")
 	bob.bind("desk")
 	close(wait)
-	dora.expect(`<success [^>]*/>`)
+	dora.Expect(`<success [^>]*/>`)
 }

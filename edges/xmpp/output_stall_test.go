@@ -33,10 +33,10 @@ func TestClientsThatDoNotReadHoldUpNobody(t *testing.T) {
 			jid.MustParse(c.full), stanza.NewBuilder("").TextElement("body", "", text).Bytes())); err != nil {
 			t.Fatal(err)
 		}
-		c.expect(text)
+		c.Expect(text)
 	}
 	for c, n := range deaf { // those that read after all get everything
-		c.expect(fmt.Sprintf(`id="%d"`, n-1))
+		c.Expect(fmt.Sprintf(`id="%d"`, n-1))
 	}
 }
 
@@ -56,8 +56,8 @@ func TestGatheredStanzas(t *testing.T) {
 	}
 	s.Write(&router.Fanout{})
 	s.Write(&router.Fanout{}) // has nothing to do
-	c.expect(`id="first"`)
-	c.expect(`id="second"`)
+	c.Expect(`id="first"`)
+	c.Expect(`id="second"`)
 	if s.proof != nil {
 		t.Errorf("%d stanzas of a room are kept for nobody", len(s.proof.ps))
 	}
@@ -85,6 +85,6 @@ func TestGatheredStanzas(t *testing.T) {
 		return st.wire.volley.Load() == nil && time.Since(since) > 200*time.Millisecond // longer than a write to a reading client takes
 	})
 	final.Store(last)
-	c.expect(fmt.Sprintf(`id="more%d"`, last))
+	c.Expect(fmt.Sprintf(`id="more%d"`, last))
 	<-done
 }

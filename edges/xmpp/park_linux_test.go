@@ -17,6 +17,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"muster/internal/testutil/xmpptest"
 )
 
 // TestTLSSurvivesWaiting guards what parking rests on: crypto/tls passes a temporary timeout of
@@ -154,12 +156,12 @@ func TestIdleConnectionsHoldNoGoroutine(t *testing.T) {
 	}
 	f.until("all are parked", func() bool { return serving() == 0 })
 	for _, c := range clients {
-		c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-		c.expect(`type="result" id="p"`)
+		c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		c.Expect(`type="result" id="p"`)
 	}
 	f.until("all are parked again", func() bool { return serving() == 0 })
 	for _, c := range clients {
-		c.conn.Close()
+		c.Conn.Close()
 	}
 	f.until("all are gone", func() bool { return f.srv.Figures().Connections == 0 })
 }
@@ -179,14 +181,14 @@ var waysToGo = map[string]func(c *client){
 	"reset":                       func(c *client) { _ = c.tcp().SetLinger(0); c.tcp().Close() },
 	"close without a word":        func(c *client) { c.tcp().Close() },
 	"half close":                  func(c *client) { _ = c.tcp().CloseWrite() },
-	"TLS close":                   func(c *client) { c.conn.Close() },
-	"TLS half close":              func(c *client) { _ = c.conn.(*tls.Conn).CloseWrite() },
+	"TLS close":                   func(c *client) { c.Conn.Close() },
+	"TLS half close":              func(c *client) { _ = c.Conn.(*tls.Conn).CloseWrite() },
 	"half a record":               func(c *client) { _, _ = c.tcp().Write([]byte{0x17, 3, 3, 1, 0, 1, 2, 3}); c.tcp().Close() },
 	"a broken record":             func(c *client) { _, _ = c.tcp().Write([]byte{0x17, 3, 3, 0, 4, 1, 2, 3, 4}) },
-	"half a stanza and close":     func(c *client) { c.send(`<message><body>`); c.conn.Close() },
-	"end of stream, half close":   func(c *client) { c.send(`</stream:stream>`); _ = c.tcp().CloseWrite() },
-	"rubbish, half close":         func(c *client) { c.send(`<!`); _ = c.tcp().CloseWrite() },
-	"stanzas, end and half close": func(c *client) { c.send(`<presence/><presence/></stream:stream>`); _ = c.tcp().CloseWrite() },
+	"half a stanza and close":     func(c *client) { c.Send(`<message><body>`); c.Conn.Close() },
+	"end of stream, half close":   func(c *client) { c.Send(`</stream:stream>`); _ = c.tcp().CloseWrite() },
+	"rubbish, half close":         func(c *client) { c.Send(`<!`); _ = c.tcp().CloseWrite() },
+	"stanzas, end and half close": func(c *client) { c.Send(`<presence/><presence/></stream:stream>`); _ = c.tcp().CloseWrite() },
 }
 
 // TestEveryWayToGo leaves neither connection, session, goroutine nor open file behind.
@@ -231,16 +233,16 @@ func TestHalfCloseIsAnswered(t *testing.T) {
 	f := start(t, "c2s.unlimited_networks", "127.0.0.0/8")
 	for range 30 {
 		c := f.online("alice", "")
-		c.send(`<iq type='get' id='last'><ping xmlns='urn:xmpp:ping'/></iq></stream:stream>`)
-		_ = c.conn.(*tls.Conn).CloseWrite()
+		c.Send(`<iq type='get' id='last'><ping xmlns='urn:xmpp:ping'/></iq></stream:stream>`)
+		_ = c.Conn.(*tls.Conn).CloseWrite()
 		_ = c.tcp().CloseWrite()
-		c.expect(`type="result" id="last"/></stream:stream>`)
-		c.closed()
+		c.Expect(`type="result" id="last"/></stream:stream>`)
+		c.Closed()
 		c = f.dial()
-		c.send(openStream + "<!-- -->")
+		c.Send(openStream + "<!-- -->")
 		_ = c.tcp().CloseWrite()
-		c.expect(`<restricted-xml .*</stream:stream>`)
-		c.closed()
+		c.Expect(`<restricted-xml .*</stream:stream>`)
+		c.Closed()
 	}
 	f.until("all are gone", func() bool { return f.srv.Figures().Connections == 0 })
 }
@@ -272,14 +274,14 @@ func TestResetOfABusyStreamIsNoNews(t *testing.T) {
 	f := start(t)
 	f.guess(accountLimit + 2) // the next failures are answered late
 	c := f.dialTo(1)
-	held := &holdingConn{Conn: c.conn}
+	held := &holdingConn{Conn: c.Conn}
 	secure := tls.Client(held, f.tlsConfig())
 	if err := secure.Handshake(); err != nil {
 		t.Fatal(err)
 	}
-	c.conn = secure
+	c.Conn = secure
 	p := f.srv.running().poller
-	c.send(openStream + plainLogin("alice", "wrong")) // together with the handshake's end: the stream is never parked
+	c.Send(openStream + xmpptest.Plain("alice", "wrong")) // together with the handshake's end: the stream is never parked
 	held.release(t)
 	f.until("it is made to wait", func() bool { return strings.Contains(f.logs.String(), "login_failed") })
 	before := p.rounds.Load()
@@ -302,13 +304,13 @@ func TestFileNumbersAreUsedAgain(t *testing.T) {
 		c := f.online("alice", "")
 		go c.tcp().Close() // while others come
 		d := f.online("alice", "")
-		d.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-		d.expect(`type="result" id="p"`)
+		d.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		d.Expect(`type="result" id="p"`)
 		d.tcp().Close()
 	}
 	for _, c := range lasting {
-		c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-		c.expect(`type="result" id="p"`)
+		c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		c.Expect(`type="result" id="p"`)
 	}
 	f.until("the others are gone", func() bool { return f.srv.Figures().Connections == 10 })
 }
@@ -320,7 +322,7 @@ func TestKeyUpdate(t *testing.T) {
 		f := start(t, "c2s.write_timeout", "100ms")
 		var secrets strings.Builder
 		c := f.dialTo(1)
-		counting := &countingConn{Conn: c.conn}
+		counting := &countingConn{Conn: c.Conn}
 		conf := f.tlsConfig()
 		conf.KeyLogWriter, conf.MinVersion = &secrets, tls.VersionTLS13
 		secure := tls.Client(counting, conf)
@@ -328,9 +330,9 @@ func TestKeyUpdate(t *testing.T) {
 			t.Fatal(err)
 		}
 		counting.records = 0
-		c.conn = secure
-		c.send(openStream)
-		c.expect(`</stream:features>`)
+		c.Conn = secure
+		c.Send(openStream)
+		c.Expect(`</stream:features>`)
 		c.login("alice")
 		c.bind("desk")
 		due := time.Now().Add(200 * time.Millisecond) // the deadline of the last write has passed then
@@ -345,7 +347,7 @@ func TestKeyUpdate(t *testing.T) {
 			if err := f.deliver(c.full, id); err != nil {
 				t.Fatal(err)
 			}
-			c.expect(`id="` + id + `"`)
+			c.Expect(`id="` + id + `"`)
 		}
 	})
 }

@@ -5,6 +5,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"muster/internal/testutil/xmpptest"
 )
 
 // TestWithoutParking serves connections that are not TCP, as simulations have them.
@@ -16,14 +18,14 @@ func TestWithoutParking(t *testing.T) {
 	})
 	here, there := net.Pipe()
 	pipes.conns <- there
-	c := &client{tb: t, conn: here}
+	c := &client{Stream: xmpptest.New(t, here)}
 	c.startTLS(f)
 	c.login("alice")
 	c.bind("pipe")
-	c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	c.expect(`type="result" id="p"`)
-	c.send(`</stream:stream>`)
-	c.expect(`</stream:stream>`)
+	c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	c.Expect(`type="result" id="p"`)
+	c.Send(`</stream:stream>`)
+	c.Expect(`</stream:stream>`)
 	s := f.router.session("alice@example.com/pipe")
 	s.wait(t)
 	if !s.clean {

@@ -28,7 +28,7 @@ func TestTwoResumeAtOnce(t *testing.T) {
 		a, b := f.returning("alice"), f.returning("alice")
 		var both sync.WaitGroup
 		for _, x := range []*client{a, b} {
-			both.Go(func() { _, _ = io.WriteString(x.conn, resumeElement(id, 0)) })
+			both.Go(func() { _, _ = io.WriteString(x.Conn, resumeElement(id, 0)) })
 		}
 		both.Wait()
 		s := f.router.session(c.full).sink.(*session)
@@ -40,17 +40,17 @@ func TestTwoResumeAtOnce(t *testing.T) {
 			if s.st == nil {
 				return false
 			}
-			if s.st.wire.RemoteAddr().String() == b.conn.LocalAddr().String() {
+			if s.st.wire.RemoteAddr().String() == b.Conn.LocalAddr().String() {
 				winner, loser = b, a
 			}
 			return true
 		})
-		loser.expect(`<stream:error><conflict `)
-		winner.expect(`<resumed .*id="m"`)
-		winner.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-		winner.expect(`type="result" id="p"`)
-		winner.send(`</stream:stream>`)
-		winner.expect(`</stream:stream>`)
+		loser.Expect(`<stream:error><conflict `)
+		winner.Expect(`<resumed .*id="m"`)
+		winner.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		winner.Expect(`type="result" id="p"`)
+		winner.Send(`</stream:stream>`)
+		winner.Expect(`</stream:stream>`)
 		f.router.session(c.full).wait(t)
 	}
 	if n := f.srv.Figures().Hibernated; n != 0 {
@@ -68,11 +68,11 @@ func TestResumeWhileTheOldConnectionIsStuck(t *testing.T) {
 		t.Fatal(err)
 	}
 	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`<resumed `)
-	back.expect(fmt.Sprintf(`id="%d"`, stuffed-1))
-	old.conn.Close()
-	back.send(fmt.Sprintf(`<a xmlns='urn:xmpp:sm:3' h='%d'/>`, stuffed))
+	back.Send(resumeElement(id, 0))
+	back.Expect(`<resumed `)
+	back.Expect(fmt.Sprintf(`id="%d"`, stuffed-1))
+	old.Conn.Close()
+	back.Send(fmt.Sprintf(`<a xmlns='urn:xmpp:sm:3' h='%d'/>`, stuffed))
 	inner := s.sink.(*session)
 	f.until("all is acknowledged", func() bool {
 		inner.mu.Lock()
@@ -80,7 +80,7 @@ func TestResumeWhileTheOldConnectionIsStuck(t *testing.T) {
 		return len(inner.sm.unacked) == 0 && inner.bytes == 0
 	})
 	f.until("the old connection is gone", func() bool { return f.srv.Figures().Connections == 1 })
-	back.send(`</stream:stream>`)
+	back.Send(`</stream:stream>`)
 	s.wait(t)
 	if len(s.undelivered) != 0 {
 		t.Errorf("%d of %d stanzas came back although they were acknowledged", len(s.undelivered), stuffed)
@@ -185,7 +185,7 @@ func TestNothingIsLostWithoutManagement(t *testing.T) {
 				}
 			}
 			if enable != "" {
-				c.send(enable)
+				c.Send(enable)
 				f.until("it is on", func() bool { inner.mu.Lock(); defer inner.mu.Unlock(); return inner.sm != nil })
 			}
 			c.tcp().Close()
@@ -253,7 +253,7 @@ func TestAnswersAreBounded(t *testing.T) {
 				s := f.router.session(c.full)
 				go func() {
 					for flood := strings.Repeat(send, 50); ; {
-						if _, err := io.WriteString(c.conn, flood); err != nil {
+						if _, err := io.WriteString(c.Conn, flood); err != nil {
 							return
 						}
 					}
@@ -281,13 +281,13 @@ func TestTheOldStreamCountsNothing(t *testing.T) {
 	st := s.st
 	s.mu.Unlock()
 	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`<resumed [^>]*h='0'`)
+	back.Send(resumeElement(id, 0))
+	back.Expect(`<resumed [^>]*h='0'`)
 	p, _ := stanza.ParsePacket([]byte(`<iq type='get' id='late'><x xmlns='urn:x'/></iq>`))
 	s.answer(st, p, stanza.NewError(stanza.BadRequest, ""))
 	s.receive(st, p)
-	back.send(`<r xmlns='urn:xmpp:sm:3'/>`)
-	back.expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
+	back.Send(`<r xmlns='urn:xmpp:sm:3'/>`)
+	back.Expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
 	if n := len(f.router.packets()); n != 0 {
 		t.Errorf("%d stanzas reached the router", n)
 	}
@@ -298,16 +298,16 @@ func TestHeldBytesAreCountedOnce(t *testing.T) {
 	f := start(t)
 	c := f.online("alice", "desk")
 	s := f.router.session(c.full).sink.(*session)
-	c.send(`<inactive xmlns='urn:xmpp:csi:0'/>`)
+	c.Send(`<inactive xmlns='urn:xmpp:csi:0'/>`)
 	f.until("inactive", func() bool { s.mu.Lock(); defer s.mu.Unlock(); return s.quiet })
 	for i := range 10 {
 		if err := s.Deliver(presence(fmt.Sprintf("u%d@example.com/x", i), "", "")); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.send(`<enable xmlns='urn:xmpp:sm:3'/><active xmlns='urn:xmpp:csi:0'/>`)
-	c.expect(`from="u9@example.com/x"`)
-	c.send(`<a xmlns='urn:xmpp:sm:3' h='10'/>`)
+	c.Send(`<enable xmlns='urn:xmpp:sm:3'/><active xmlns='urn:xmpp:csi:0'/>`)
+	c.Expect(`from="u9@example.com/x"`)
+	c.Send(`<a xmlns='urn:xmpp:sm:3' h='10'/>`)
 	f.until("all is acknowledged", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
@@ -339,7 +339,7 @@ func TestOverflowBeforeTheBindIsAnswered(t *testing.T) {
 	result, _ := stanza.ParsePacket([]byte(`<iq type='result' id='b'/>`))
 	st.live(s, "")
 	s.attach(st, bound, beginning{first: result.AppendTo(nil)})
-	c.expect(`<iq [^>]*id="b"/>.*<stream:error><policy-violation `)
+	c.Expect(`<iq [^>]*id="b"/>.*<stream:error><policy-violation `)
 	bound.wait(t)
 }
 
@@ -351,7 +351,7 @@ func TestBytesAreCountedLive(t *testing.T) {
 	if open.BytesIn < 500 || open.BytesOut < 1000 {
 		t.Errorf("%d in, %d out of an open connection", open.BytesIn, open.BytesOut)
 	}
-	c.conn.Close()
+	c.Conn.Close()
 	f.until("it is gone", func() bool { return f.srv.Figures().Connections == 0 })
 	closed := f.srv.Figures()
 	if closed.BytesIn < open.BytesIn || closed.BytesIn > open.BytesIn+200 || closed.BytesOut < open.BytesOut {
@@ -373,11 +373,11 @@ func TestDeadlineOfAnEnd(t *testing.T) {
 		c := f.returning("alice")
 		st := f.srv.running().streams.all()[0]
 		go st.end(stanza.StreamSystemShutdown, "", nil)
-		_, _ = io.WriteString(c.conn, `<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+		_, _ = io.WriteString(c.Conn, `<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
 		f.until("it ends", st.ending.Load)
 		f.until("it has a deadline", func() bool { return st.deadline.Load() != 0 || st.closed.Load() })
-		c.expect(`</stream:stream>`)
-		c.conn.Close()
+		c.Expect(`</stream:stream>`)
+		c.Conn.Close()
 		f.until("it is gone", func() bool { return f.srv.Figures().Connections == 0 })
 	}
 }

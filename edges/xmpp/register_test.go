@@ -60,26 +60,26 @@ func registerRequest(name, password string) string {
 func (f *fixture) beforeLogin() (*client, string) {
 	f.tb.Helper()
 	c := f.dialTo(1)
-	c.conn = tlsClient(f, c)
-	c.send(openStream)
-	return c, c.expect(`<stream:features>.*</stream:features>`)
+	c.Conn = tlsClient(f, c)
+	c.Send(openStream)
+	return c, c.Expect(`<stream:features>.*</stream:features>`)
 }
 
 func TestRegistrationBeforeLogin(t *testing.T) {
 	f, r := startRegistering(t)
 	c := f.dial()
-	c.send(openStream)
-	if plain := c.expect(`<stream:features>.*</stream:features>`); strings.Contains(plain, "iq-register") {
+	c.Send(openStream)
+	if plain := c.Expect(`<stream:features>.*</stream:features>`); strings.Contains(plain, "iq-register") {
 		t.Errorf("offered in clear: %s", plain)
 	}
 	c, features := f.beforeLogin()
 	if !strings.Contains(features, registerFeature) {
 		t.Errorf("not offered: %s", features)
 	}
-	c.send(registerForm)
-	c.expect(`^<iq from="example.com" type="result" id="r"><query xmlns="jabber:iq:register"><instructions [^>]*>[^<]+</instructions><username/><password/></query></iq>`)
-	c.send(registerRequest("Dora", "sesame"))
-	c.expect(`^<iq from="example.com" type="result" id="r"/>`)
+	c.Send(registerForm)
+	c.Expect(`^<iq from="example.com" type="result" id="r"><query xmlns="jabber:iq:register"><instructions [^>]*>[^<]+</instructions><username/><password/></query></iq>`)
+	c.Send(registerRequest("Dora", "sesame"))
+	c.Expect(`^<iq from="example.com" type="result" id="r"/>`)
 	if r.made["dora@example.com"] != "sesame" || r.remotes[0] != "127.0.0.1" {
 		t.Errorf("made %v from %v", r.made, r.remotes)
 	}
@@ -111,8 +111,8 @@ func TestRegistrationRefused(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			r.fail(tt.err)
 			c, _ := f.in(t).beforeLogin()
-			c.send(tt.send)
-			c.expect(`^<iq from="example.com" type="error" id="r"><error ` + tt.want)
+			c.Send(tt.send)
+			c.Expect(`^<iq from="example.com" type="error" id="r"><error ` + tt.want)
 		})
 	}
 	if len(r.made) != 0 {
@@ -133,16 +133,16 @@ func TestRegistrationIsNotForAnythingElse(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, _ := f.in(t).beforeLogin()
-			c.send(send)
-			c.expect(`^<stream:error><not-authorized `)
+			c.Send(send)
+			c.Expect(`^<stream:error><not-authorized `)
 		})
 	}
 	t.Run("in clear", func(t *testing.T) {
 		c := f.in(t).dial()
-		c.send(openStream)
-		c.expect(`</stream:features>`)
-		c.send(registerRequest("dora", "x"))
-		c.expect(`^<stream:error><policy-violation `)
+		c.Send(openStream)
+		c.Expect(`</stream:features>`)
+		c.Send(registerRequest("dora", "x"))
+		c.Expect(`^<stream:error><policy-violation `)
 	})
 	if len(r.remotes) != 0 {
 		t.Errorf("%d requests got through", len(r.remotes))
@@ -157,11 +157,11 @@ func TestRegistrationSwitchesLive(t *testing.T) {
 		t.Errorf("offered while it is off: %s", features)
 	}
 	r.open.Store(true)
-	c.send(registerForm) // a stream from before
-	c.expect(`type="result" .*</iq>`)
+	c.Send(registerForm) // a stream from before
+	c.Expect(`type="result" .*</iq>`)
 	r.open.Store(false)
-	c.send(registerRequest("dora", "x"))
-	c.expect(`^<stream:error><not-authorized `)
+	c.Send(registerRequest("dora", "x"))
+	c.Expect(`^<stream:error><not-authorized `)
 	if _, features = f.beforeLogin(); strings.Contains(features, "iq-register") || len(r.made) != 0 {
 		t.Errorf("offered after it was turned off: %s; made %v", features, r.made)
 	}
@@ -171,18 +171,18 @@ func TestRegistrationRequestsAreLimited(t *testing.T) {
 	f, r := startRegistering(t)
 	c, _ := f.beforeLogin()
 	for i := range maxRegistrations {
-		c.send(registerRequest(fmt.Sprint("user", i), "x"))
-		c.expect(`type="result" id="r"`)
+		c.Send(registerRequest(fmt.Sprint("user", i), "x"))
+		c.Expect(`type="result" id="r"`)
 	}
-	c.send(registerForm)
-	c.expect(`<stream:error><policy-violation `)
+	c.Send(registerForm)
+	c.Expect(`<stream:error><policy-violation `)
 	if len(r.made) != maxRegistrations {
 		t.Errorf("%d accounts", len(r.made))
 	}
 	f.set("c2s.unlimited_networks", "127.0.0.0/8")
 	c, _ = f.beforeLogin()
-	c.send(registerRequest("free", "x"))
-	c.expect(`type="result" id="r"`)
+	c.Send(registerRequest("free", "x"))
+	c.Expect(`type="result" id="r"`)
 	if last := r.remotes[len(r.remotes)-1]; last != "" {
 		t.Errorf("a client of an unlimited network is counted as %s", last)
 	}

@@ -65,8 +65,8 @@ func TestResumeWaitsForTheCluster(t *testing.T) {
 		return takeOver(f, q)
 	})
 	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
+	back.Send(resumeElement(id, 0))
+	back.Expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
 	if m := f.srv.Figures(); m.Resumed != 1 || m.ResumePutOff != 0 || m.ResumeFailed != 0 || m.Sessions != 1 {
 		t.Errorf("metrics %+v", m)
 	}
@@ -79,9 +79,9 @@ func TestResumeIsPutOff(t *testing.T) {
 			return nil, router.Resumed{}, noQuorum()
 		})
 		back := f.returning("alice")
-		back.send(resumeElement(id, 0))
-		back.expect(`^<stream:error><resource-constraint `)
-		back.closed()
+		back.Send(resumeElement(id, 0))
+		back.Expect(`^<stream:error><resource-constraint `)
+		back.Closed()
 		if m := f.srv.Figures(); m.Resumed != 0 || m.ResumePutOff != 1 || m.ResumeFailed != 0 || m.Sessions != 0 {
 			t.Errorf("metrics %+v", m)
 		}
@@ -105,22 +105,22 @@ func TestResumedTooLate(t *testing.T) {
 			return s, at, err
 		})
 		first := f.returning("alice")
-		first.send(resumeElement(id, 4))
-		first.expect(`^<stream:error><resource-constraint `)
+		first.Send(resumeElement(id, 4))
+		first.Expect(`^<stream:error><resource-constraint `)
 		close(proceed)
 		f.until("the session is here", func() bool { return f.srv.Figures().Hibernated == 1 })
 		s := <-late
 		deliverKept(t, s)
 		back := f.returning("alice")
-		back.send(resumeElement(id, 6))
-		back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
+		back.Send(resumeElement(id, 6))
+		back.Expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
 		for n := range 3 {
-			back.expect(fmt.Sprintf(`^<message [^>]*id="%d".*?</message>`, n))
+			back.Expect(fmt.Sprintf(`^<message [^>]*id="%d".*?</message>`, n))
 		}
 		if n := s.confirmed(); len(n) != 0 {
 			t.Errorf("confirmed before they were sent: %d", n)
 		}
-		back.send(`<a xmlns='urn:xmpp:sm:3' h='8'/>`)
+		back.Send(`<a xmlns='urn:xmpp:sm:3' h='8'/>`)
 		f.until("two are confirmed", func() bool { return slices.Equal(s.confirmed(), []uint64{1, 2}) })
 		if m := f.srv.Figures(); m.Resumed != 1 || m.Hibernated != 0 || m.Sessions != 1 {
 			t.Errorf("metrics %+v", m)
@@ -142,25 +142,25 @@ func TestResumedUnseen(t *testing.T) {
 				return got, at, err
 			})
 			c := f.returning("alice")
-			c.send(resumeElement(id, 4))
-			c.expect(`^<resumed .*id="2".*<r xmlns='urn:xmpp:sm:3'/>`)
+			c.Send(resumeElement(id, 4))
+			c.Expect(`^<resumed .*id="2".*<r xmlns='urn:xmpp:sm:3'/>`)
 			if knows {
-				c.send(`<a xmlns='urn:xmpp:sm:3' h='5'/>`)
+				c.Send(`<a xmlns='urn:xmpp:sm:3' h='5'/>`)
 				f.until("one is confirmed", func() bool { return len(s.confirmed()) == 1 })
 			}
 			f.drop(c)
 			back := f.returning("alice")
-			back.send(resumeElement(id, 6))
+			back.Send(resumeElement(id, 6))
 			if knows {
-				back.expect(`^<resumed [^>]*><message [^>]*id="2".*</message>`)
+				back.Expect(`^<resumed [^>]*><message [^>]*id="2".*</message>`)
 				f.until("two are confirmed", func() bool { return len(s.confirmed()) == 2 })
 				return
 			}
-			back.expect(`^<resumed [^>]*><message [^>]*id="0".*id="1".*id="2".*<r xmlns='urn:xmpp:sm:3'/>`)
+			back.Expect(`^<resumed [^>]*><message [^>]*id="0".*id="1".*id="2".*<r xmlns='urn:xmpp:sm:3'/>`)
 			if n := s.confirmed(); len(n) > 0 {
 				t.Errorf("confirmed: %d", n)
 			}
-			back.send(`<a xmlns='urn:xmpp:sm:3' h='9'/>`)
+			back.Send(`<a xmlns='urn:xmpp:sm:3' h='9'/>`)
 			f.until("all are confirmed", func() bool { return len(s.confirmed()) == 3 })
 		})
 	}
@@ -180,8 +180,8 @@ func TestResumeSaysWhatWasHandled(t *testing.T) {
 				return nil, tt.at, fault.New(fault.NotFound, "fake.resume", "", "")
 			})
 			back := f.returning("alice")
-			back.send(resumeElement(id, 0))
-			back.expect(tt.want)
+			back.Send(resumeElement(id, 0))
+			back.Expect(tt.want)
 			back.bind("anew")
 		})
 	}
@@ -198,15 +198,15 @@ func TestMovedWhileItIsTakenOver(t *testing.T) {
 			<-proceed
 			return fault.New(fault.Gone, "fake.receive", "", "")
 		}
-		c.send(`<message to='bob@example.com/x'><body>1</body></message>`)
+		c.Send(`<message to='bob@example.com/x'><body>1</body></message>`)
 		<-busy
 		back := f.returning("alice")
-		back.send(resumeElement(id, 0))
+		back.Send(resumeElement(id, 0))
 		time.Sleep(50 * time.Millisecond) // it has found the session by then, and waits for the stanza: nothing tells that. If it has not, the test proves less
 		s.moved = true
 		s.sink.End(stanza.StreamConflict, "the session was resumed elsewhere")
 		close(proceed)
-		back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
+		back.Expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
 	})
 }
 
@@ -219,8 +219,8 @@ func TestComesBackToANodeThatItLeft(t *testing.T) {
 	s.sink.End(stanza.StreamConflict, "the session was resumed elsewhere")
 	s.wait(t)
 	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
+	back.Send(resumeElement(id, 0))
+	back.Expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' previd='` + id + `'/>`)
 }
 
 // TestLaterClaimOverridesThisNode: the client has been at another node, and this one has not been told.
@@ -228,14 +228,14 @@ func TestLaterClaimOverridesThisNode(t *testing.T) {
 	for _, ended := range []bool{false, true} {
 		f, c, id := resumable(t)
 		if ended {
-			c.send("</stream:stream>")
-			c.expect("</stream:stream>")
+			c.Send("</stream:stream>")
+			c.Expect("</stream:stream>")
 			<-f.router.session("alice@example.com/desk").ended
 		}
 		f.router.claims.Store(1)
 		back := f.returning("alice")
-		back.send(resumeElement(id, 0))
-		back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' `)
+		back.Send(resumeElement(id, 0))
+		back.Expect(`^<resumed xmlns='urn:xmpp:sm:3' h='3' `)
 	}
 }
 
@@ -246,8 +246,8 @@ func TestOvertakenResumptionIsNotRepeated(t *testing.T) {
 		return nil, router.Resumed{}, fault.New(fault.Gone, "fake.resume", "", "")
 	})
 	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	if back.expect("resource-constraint"); asked != 1 {
+	back.Send(resumeElement(id, 0))
+	if back.Expect("resource-constraint"); asked != 1 {
 		t.Errorf("asked %d times", asked)
 	}
 }
@@ -266,8 +266,8 @@ func TestRevokedDuringAnAbandonedResumption(t *testing.T) {
 	}
 
 	c := f.returning("alice")
-	c.send(resumeElement(newResumeID(testKey, 77, jid.MustParse("alice@"+testDomain)), 0))
-	c.expect(`^<stream:error><resource-constraint `)
+	c.Send(resumeElement(newResumeID(testKey, 77, jid.MustParse("alice@"+testDomain)), 0))
+	c.Expect(`^<stream:error><resource-constraint `)
 
 	sha256, sha1 := verifiers(t, "another password", 2)
 	site.must(user.PasswordEntry("alice@"+testDomain, sha256, sha1))

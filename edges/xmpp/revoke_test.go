@@ -70,11 +70,11 @@ func TestPasswordChangedDuringLogin(t *testing.T) {
 	s := newTokenSite(t, 1)
 	f := s.nodes[0]
 	c, _ := f.secured("")
-	c.send(plain("alice"))
+	c.Send(plain("alice"))
 	c.welcomed()
 	a, b := verifiers(t, "another password", 2)
 	s.must(user.PasswordEntry("alice@"+testDomain, a, b))
 	f.srv.revoked(router.Revocation{All: true})
-	c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
-	c.expect(`<stream:error><not-authorized [^>]*/><text [^>]*>the password was changed`)
+	c.Send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+	c.Expect(`<stream:error><not-authorized [^>]*/><text [^>]*>the password was changed`)
 }

@@ -11,6 +11,7 @@ import (
 
 	"muster/fsm/token"
 	"muster/internal/fault"
+	"muster/internal/testutil/xmpptest"
 	"muster/router/stanza"
 	"muster/router/xmltok"
 )
@@ -33,9 +34,9 @@ func streamFrom(from string) string {
 func (f *fixture) secured(from string) (*client, string) {
 	f.tb.Helper()
 	c := f.dialTo(1)
-	c.conn = tlsClient(f, c)
-	c.send(streamFrom(from))
-	return c, c.expect(`<stream:features>.*</stream:features>`)
+	c.Conn = tlsClient(f, c)
+	c.Send(streamFrom(from))
+	return c, c.Expect(`<stream:features>.*</stream:features>`)
 }
 
 func b64(s string) string { return base64.StdEncoding.EncodeToString([]byte(s)) }
@@ -63,8 +64,8 @@ func bind2(inner ...string) string {
 
 // welcomed reads <success/> and what follows.
 func (c *client) welcomed() string {
-	c.tb.Helper()
-	return c.expect(`<success xmlns='urn:xmpp:sasl:2'>.*</success>(?:<stream:features>.*</stream:features>)?`)
+	c.TB.Helper()
+	return c.Expect(`<success xmlns='urn:xmpp:sasl:2'>.*</success>(?:<stream:features>.*</stream:features>)?`)
 }
 
 func TestAuthenticationIsOffered(t *testing.T) {
@@ -86,8 +87,8 @@ func TestAuthenticationIsOffered(t *testing.T) {
 	}
 	t.Run("nothing before TLS", func(t *testing.T) {
 		c := f.in(t).dial()
-		c.send(openStream)
-		if got := c.expect(`</stream:features>`); strings.Contains(got, "sasl") {
+		c.Send(openStream)
+		if got := c.Expect(`</stream:features>`); strings.Contains(got, "sasl") {
 			t.Errorf("got %s", got)
 		}
 	})
@@ -95,9 +96,9 @@ func TestAuthenticationIsOffered(t *testing.T) {
 		c := f.in(t).dialTo(1)
 		conf := f.tlsConfig()
 		conf.MaxVersion = tls.VersionTLS12
-		c.conn = tls.Client(c.conn, conf)
-		c.send(openStream)
-		if got := c.expect(`<fast .*</fast>`); strings.Contains(got, "EXPR") || !strings.Contains(got, "ENDP") {
+		c.Conn = tls.Client(c.Conn, conf)
+		c.Send(openStream)
+		if got := c.Expect(`<fast .*</fast>`); strings.Contains(got, "EXPR") || !strings.Contains(got, "ENDP") {
 			t.Errorf("got %s", got)
 		}
 	})
@@ -112,7 +113,7 @@ func TestAuthenticationIsOffered(t *testing.T) {
 func TestAuthenticate(t *testing.T) {
 	f := start(t)
 	c, _ := f.secured("alice@example.com")
-	c.send(plain("alice"))
+	c.Send(plain("alice"))
 	got := c.welcomed()
 	const want = `<success xmlns='urn:xmpp:sasl:2'><authorization-identifier>alice@example.com</authorization-identifier></success>` +
 		`<stream:features><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>`
@@ -120,10 +121,10 @@ func TestAuthenticate(t *testing.T) {
 		t.Errorf("got  %s\nwant %s…", got, want)
 	}
 	c.bind("desk") // as RFC 6120 has it, and without a new stream
-	c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	c.expect(`<iq [^>]*id="p"`)
-	c.send(plain("alice")) // XEP-0388 section 4.7: once only
-	c.expect(`<stream:error><unsupported-stanza-type`)
+	c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	c.Expect(`<iq [^>]*id="p"`)
+	c.Send(plain("alice")) // XEP-0388 section 4.7: once only
+	c.Expect(`<stream:error><unsupported-stanza-type`)
 }
 
 // TestAuthenticateBySteps uses another project's SCRAM, whose last step checks the additional data.
@@ -132,7 +133,7 @@ func TestAuthenticateBySteps(t *testing.T) {
 	for _, m := range []msasl.Mechanism{msasl.ScramSha256Plus, msasl.ScramSha1Plus, msasl.ScramSha256, msasl.ScramSha1} {
 		t.Run(m.Name, func(t *testing.T) {
 			c, _ := f.in(t).secured("")
-			state := c.conn.(*tls.Conn).ConnectionState()
+			state := c.Conn.(*tls.Conn).ConnectionState()
 			mechanisms := []string{"SCRAM-SHA-256", "SCRAM-SHA-1"}
 			if strings.HasSuffix(m.Name, "PLUS") {
 				mechanisms = append(mechanisms, m.Name)
@@ -149,13 +150,13 @@ func TestAuthenticateBySteps(t *testing.T) {
 				}
 				return string(out)
 			}
-			c.send(authenticate(m.Name, step(nil)))
-			challenge, err := base64.StdEncoding.DecodeString(c.expect(`<challenge xmlns='urn:xmpp:sasl:2'>([^<]*)</challenge>`))
+			c.Send(authenticate(m.Name, step(nil)))
+			challenge, err := base64.StdEncoding.DecodeString(c.Expect(`<challenge xmlns='urn:xmpp:sasl:2'>([^<]*)</challenge>`))
 			if err != nil {
 				t.Fatal(err)
 			}
-			c.send(`<response xmlns='urn:xmpp:sasl:2'>` + b64(step(challenge)) + `</response>`)
-			final, err := base64.StdEncoding.DecodeString(c.expect(`<success xmlns='urn:xmpp:sasl:2'><additional-data>([^<]*)</additional-data><authorization-identifier>alice@example.com</authorization-identifier></success>`))
+			c.Send(`<response xmlns='urn:xmpp:sasl:2'>` + b64(step(challenge)) + `</response>`)
+			final, err := base64.StdEncoding.DecodeString(c.Expect(`<success xmlns='urn:xmpp:sasl:2'><additional-data>([^<]*)</additional-data><authorization-identifier>alice@example.com</authorization-identifier></success>`))
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -190,14 +191,14 @@ func TestAuthenticateFails(t *testing.T) {
 	} {
 		t.Run(tt.name, func(t *testing.T) {
 			c, _ := f.in(t).secured(tt.from)
-			c.send(strings.Replace(tt.send, "</authenticate>", bind2()+"</authenticate>", 1))
-			c.expect(`^<failure xmlns="urn:xmpp:sasl:2"><` + tt.want + ` xmlns="urn:ietf:params:xml:ns:xmpp-sasl"/>(?:<text xml:lang="en">[^<]*</text>)?</failure>`)
+			c.Send(strings.Replace(tt.send, "</authenticate>", bind2()+"</authenticate>", 1))
+			c.Expect(`^<failure xmlns="urn:xmpp:sasl:2"><` + tt.want + ` xmlns="urn:ietf:params:xml:ns:xmpp-sasl"/>(?:<text xml:lang="en">[^<]*</text>)?</failure>`)
 			if len(f.router.bound) != 0 {
 				t.Fatal("what goes with a failed login was done")
 			}
 			if tt.from == "" { // the stream is as it was
-				c.send(plainLogin("alice", testPassword))
-				c.expect(`<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'`)
+				c.Send(xmpptest.Plain("alice", testPassword))
+				c.Expect(`<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'`)
 			}
 		})
 	}
@@ -206,14 +207,14 @@ func TestAuthenticateFails(t *testing.T) {
 func TestAuthenticateIsAborted(t *testing.T) {
 	f := start(t)
 	c, _ := f.secured("")
-	c.send(authenticate("PLAIN", "-"))
-	c.expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
-	c.send(`<abort xmlns='urn:xmpp:sasl:2'><text>never mind</text></abort>`)
-	c.expect(`<failure xmlns="urn:xmpp:sasl:2"><aborted xmlns="urn:ietf:params:xml:ns:xmpp-sasl"/></failure>`)
-	c.send(` `) // none is under way
-	c.send(authenticate("PLAIN", "-"))
-	c.expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
-	c.send(`<response xmlns='urn:xmpp:sasl:2'>` + b64("\x00alice\x00"+testPassword) + `</response>`)
+	c.Send(authenticate("PLAIN", "-"))
+	c.Expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
+	c.Send(`<abort xmlns='urn:xmpp:sasl:2'><text>never mind</text></abort>`)
+	c.Expect(`<failure xmlns="urn:xmpp:sasl:2"><aborted xmlns="urn:ietf:params:xml:ns:xmpp-sasl"/></failure>`)
+	c.Send(` `) // none is under way
+	c.Send(authenticate("PLAIN", "-"))
+	c.Expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
+	c.Send(`<response xmlns='urn:xmpp:sasl:2'>` + b64("\x00alice\x00"+testPassword) + `</response>`)
 	c.welcomed()
 }
 
@@ -223,35 +224,35 @@ func TestAuthenticateTriesAreCounted(t *testing.T) {
 	c, _ := f.secured("")
 	for i := range maxTries {
 		if i%2 == 0 {
-			c.send(authenticate("PLAIN", fmt.Sprint("\x00alice\x00pen", i)))
-			c.expect(`<failure xmlns="urn:xmpp:sasl:2"><not-authorized `)
+			c.Send(authenticate("PLAIN", fmt.Sprint("\x00alice\x00pen", i)))
+			c.Expect(`<failure xmlns="urn:xmpp:sasl:2"><not-authorized `)
 		} else {
-			c.send(plainLogin("alice", fmt.Sprint("pen", i)))
-			c.expect(`<failure xmlns="urn:ietf:params:xml:ns:xmpp-sasl"><not-authorized/>`)
+			c.Send(xmpptest.Plain("alice", fmt.Sprint("pen", i)))
+			c.Expect(`<failure xmlns="urn:ietf:params:xml:ns:xmpp-sasl"><not-authorized/>`)
 		}
 	}
-	c.expect(`<stream:error><policy-violation `)
+	c.Expect(`<stream:error><policy-violation `)
 	c, _ = f.secured("")
-	c.send(plain("alice"))
-	c.expect(`<failure xmlns="urn:xmpp:sasl:2"><temporary-auth-failure [^>]*/><text xml:lang="en">too many failed logins`)
+	c.Send(plain("alice"))
+	c.Expect(`<failure xmlns="urn:xmpp:sasl:2"><temporary-auth-failure [^>]*/><text xml:lang="en">too many failed logins`)
 }
 
 func TestNothingElseDuringAuthentication(t *testing.T) {
 	f := start(t)
 	for name, what := range map[string]string{
 		"a stanza":           `<presence/>`,
-		"the other profile":  plainLogin("alice", testPassword),
+		"the other profile":  xmpptest.Plain("alice", testPassword),
 		"another attempt":    plain("alice"),
 		"an unknown element": `<next xmlns='urn:xmpp:sasl:2' task='x'/>`,
 		"a stream header":    `<stream:stream xmlns:stream='http://etherx.jabber.org/streams'/>`,
 	} {
 		t.Run(name, func(t *testing.T) {
 			c, _ := f.in(t).secured("")
-			c.send(authenticate("PLAIN", "-"))
-			c.expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
-			c.send(what)
-			c.send(`<response xmlns='urn:xmpp:sasl:2'>` + b64("\x00alice\x00"+testPassword) + `</response>`)
-			if rest := c.closed(); !strings.HasPrefix(rest, "<stream:error>") || strings.Contains(rest, "success") {
+			c.Send(authenticate("PLAIN", "-"))
+			c.Expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
+			c.Send(what)
+			c.Send(`<response xmlns='urn:xmpp:sasl:2'>` + b64("\x00alice\x00"+testPassword) + `</response>`)
+			if rest := c.Closed(); !strings.HasPrefix(rest, "<stream:error>") || strings.Contains(rest, "success") {
 				t.Errorf("got %s", rest)
 			}
 		})
@@ -259,8 +260,8 @@ func TestNothingElseDuringAuthentication(t *testing.T) {
 	t.Run("an answer to nothing", func(t *testing.T) {
 		for _, el := range []string{"response", "abort"} {
 			c, _ := f.in(t).secured("")
-			c.send(`<` + el + ` xmlns='urn:xmpp:sasl:2'/>`)
-			c.expect(`^<stream:error><policy-violation `)
+			c.Send(`<` + el + ` xmlns='urn:xmpp:sasl:2'/>`)
+			c.Expect(`^<stream:error><policy-violation `)
 		}
 	})
 }
@@ -268,16 +269,16 @@ func TestNothingElseDuringAuthentication(t *testing.T) {
 func TestStreamOfAnotherDomain(t *testing.T) {
 	f := start(t)
 	c := f.dialTo(1)
-	c.conn = tlsClient(f, c)
-	c.send(streamFrom("alice@example.net"))
-	c.expect(`<stream:error><invalid-from `)
+	c.Conn = tlsClient(f, c)
+	c.Send(streamFrom("alice@example.net"))
+	c.Expect(`<stream:error><invalid-from `)
 }
 
 // boundAs logs in with a bind request, and returns the client with its full address and what it was told.
 func (f *fixture) boundAs(user string, more ...string) (c *client, full, told string) {
 	f.tb.Helper()
 	c, _ = f.secured(user + "@example.com")
-	c.send(plain(user, more...))
+	c.Send(plain(user, more...))
 	told = c.welcomed()
 	el, err := stanza.ParseElement([]byte(strings.Split(told, "<stream:features>")[0]))
 	if err != nil {
@@ -298,12 +299,12 @@ func TestBindAtLogin(t *testing.T) {
 	if w := f.router.wishes[0]; len(w) != 1 || w[0] != (Wish{Space: stanza.NSCarbons, Local: "enable"}) {
 		t.Errorf("wishes %v", w)
 	}
-	c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	c.expect(`<iq [^>]*to="` + full + `"[^>]*id="p"`)
-	c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
-	c.expect(`<iq [^>]*type="error"[^>]*id="b".*<not-allowed `)
-	c.send(enableResume) // later, as without
-	c.expect(`<enabled [^>]*resume='true'`)
+	c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	c.Expect(`<iq [^>]*to="` + full + `"[^>]*id="p"`)
+	c.Send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+	c.Expect(`<iq [^>]*type="error"[^>]*id="b".*<not-allowed `)
+	c.Send(enableResume) // later, as without
+	c.Expect(`<enabled [^>]*resume='true'`)
 }
 
 func TestResources(t *testing.T) {
@@ -351,7 +352,7 @@ func TestTheSameClientReplacesItself(t *testing.T) {
 	f := start(t)
 	first, _, _ := f.boundAs("alice", bind2(`<tag>A</tag>`), userAgent(agentOne))
 	f.boundAs("alice", bind2(`<tag>A</tag>`), userAgent(agentOne))
-	first.expect(`<stream:error><conflict `)
+	first.Expect(`<stream:error><conflict `)
 }
 
 func TestBindAtLoginRefused(t *testing.T) {
@@ -361,8 +362,8 @@ func TestBindAtLoginRefused(t *testing.T) {
 	if full != "alice@example.com" || strings.Contains(told, "<bound") || !strings.Contains(told, "<stream:features><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>") {
 		t.Fatalf("got %s", told)
 	}
-	c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
-	c.expect(`<iq [^>]*type="error"[^>]*id="b".*<resource-constraint `)
+	c.Send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+	c.Expect(`<iq [^>]*type="error"[^>]*id="b".*<resource-constraint `)
 	f.router.mu.Lock()
 	f.router.bindErr = nil
 	f.router.mu.Unlock()
@@ -379,19 +380,19 @@ func TestManagementFromTheStart(t *testing.T) {
 	if err := f.deliver(full, "one"); err != nil {
 		t.Fatal(err)
 	}
-	c.expect(`id="one"`)
-	c.send(`<message to='bob@example.com/x'><body>1</body></message><r xmlns='urn:xmpp:sm:3'/>`)
-	c.expect(`<a xmlns='urn:xmpp:sm:3' h='1'/>`)
+	c.Expect(`id="one"`)
+	c.Send(`<message to='bob@example.com/x'><body>1</body></message><r xmlns='urn:xmpp:sm:3'/>`)
+	c.Expect(`<a xmlns='urn:xmpp:sm:3' h='1'/>`)
 	f.drop(c)
 	if err := f.deliver(full, "two"); err != nil {
 		t.Fatal(err)
 	}
 	back, _ := f.secured("alice@example.com")
-	back.send(plain("alice", resumeElement(id, 0), bind2(`<tag>new</tag>`), userAgent(agentTwo)))
-	back.expect(`^<success xmlns='urn:xmpp:sasl:2'><authorization-identifier>` + full + `</authorization-identifier><resumed xmlns='urn:xmpp:sm:3' h='1' previd='` + id + `'/></success>` +
+	back.Send(plain("alice", resumeElement(id, 0), bind2(`<tag>new</tag>`), userAgent(agentTwo)))
+	back.Expect(`^<success xmlns='urn:xmpp:sasl:2'><authorization-identifier>` + full + `</authorization-identifier><resumed xmlns='urn:xmpp:sm:3' h='1' previd='` + id + `'/></success>` +
 		`<message [^>]*id="one".*<message [^>]*id="two"`)
-	back.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	if got := back.expect(`.*id="p"`); strings.Contains(got, "features") {
+	back.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	if got := back.Expect(`.*id="p"`); strings.Contains(got, "features") {
 		t.Errorf("features after a resumption: %s", got)
 	}
 	if n := len(f.router.bound); n != 1 {
@@ -414,14 +415,14 @@ func TestWhatComesDuringTheBindingIsCounted(t *testing.T) {
 		}
 	}
 	c, _, told := f.boundAs("alice", bind2(smResume), userAgent(agentOne))
-	c.expect(`^<presence `)
+	c.Expect(`^<presence `)
 	id := between(told, `id='`, `'`)
 	f.drop(c)
 	back, _ := f.secured("")
-	back.send(plain("alice", resumeElement(id, 1)))
-	back.expect(`<resumed [^>]*/></success>`)
-	back.send(`<r xmlns='urn:xmpp:sm:3'/>`)
-	if got := back.expect(`.*<a [^>]*/>`); strings.Contains(got, "presence") {
+	back.Send(plain("alice", resumeElement(id, 1)))
+	back.Expect(`<resumed [^>]*/></success>`)
+	back.Send(`<r xmlns='urn:xmpp:sm:3'/>`)
+	if got := back.Expect(`.*<a [^>]*/>`); strings.Contains(got, "presence") {
 		t.Errorf("what the client has was sent again: %s", got)
 	}
 }
@@ -460,8 +461,8 @@ func TestResumeAtLoginRefused(t *testing.T) {
 		f := f.in(t)
 		_, id := f.managed("bob", "third")
 		c, _ := f.secured("")
-		c.send(plain("bob", resumeElement(id, 7), bind2()))
-		if rest := c.closed(); !strings.HasPrefix(rest, `<stream:error><undefined-condition `) || !strings.Contains(rest, "handled-count-too-high") {
+		c.Send(plain("bob", resumeElement(id, 7), bind2()))
+		if rest := c.Closed(); !strings.HasPrefix(rest, `<stream:error><undefined-condition `) || !strings.Contains(rest, "handled-count-too-high") {
 			t.Errorf("got %s", rest)
 		}
 	})
@@ -471,7 +472,7 @@ func TestResumeAtLoginOfExpiredSession(t *testing.T) {
 	timed(t, func(t *testing.T) {
 		f := start(t, "c2s.probe_timeout", "900ms") // makes the sweeper quick
 		c, id := f.managed("bob", "desk")
-		c.send(`<presence/>`)
+		c.Send(`<presence/>`)
 		f.until("the presence is in", func() bool { return len(f.router.packets()) > 0 })
 		s := f.router.session(c.full)
 		f.set("c2s.resume_timeout", "100ms")
@@ -491,8 +492,8 @@ func TestInactiveFromTheStart(t *testing.T) {
 	if err := sink.Deliver(presence("bob@example.com/x", "", "")); err != nil {
 		t.Fatal(err)
 	}
-	c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	c.expect(`^<presence .*id="p"`) // held until something else comes
+	c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	c.Expect(`^<presence .*id="p"`) // held until something else comes
 	quiet := func() bool { s := sink.(*session); s.mu.Lock(); defer s.mu.Unlock(); return s.quiet }
 	if !quiet() {
 		t.Error("the session began active")
@@ -507,11 +508,11 @@ func TestInactiveFromTheStart(t *testing.T) {
 func TestOneRoundTrip(t *testing.T) {
 	f := start(t)
 	c := f.dialTo(1)
-	c.conn = tlsClient(f, c)
-	c.send(streamFrom("alice@example.com") + plain("alice", bind2(smResume), userAgent(agentOne)))
-	c.expect(`</stream:features><success .*<bound [^>]*><enabled [^>]*/></bound></success><stream:features>.*</stream:features>`)
-	c.send(`<message to='bob@example.com/x'><body>` + strings.Repeat("x", 2*xmltok.UnauthenticatedMaxBytes) + `</body></message><r xmlns='urn:xmpp:sm:3'/>`)
-	c.expect(`<a [^>]*h='1'/>`) // the limits are those of a session
+	c.Conn = tlsClient(f, c)
+	c.Send(streamFrom("alice@example.com") + plain("alice", bind2(smResume), userAgent(agentOne)))
+	c.Expect(`</stream:features><success .*<bound [^>]*><enabled [^>]*/></bound></success><stream:features>.*</stream:features>`)
+	c.Send(`<message to='bob@example.com/x'><body>` + strings.Repeat("x", 2*xmltok.UnauthenticatedMaxBytes) + `</body></message><r xmlns='urn:xmpp:sm:3'/>`)
+	c.Expect(`<a [^>]*h='1'/>`) // the limits are those of a session
 }
 
 // FuzzReadLogin: whatever a login asks for, reading it neither panics nor grows beyond its limits.

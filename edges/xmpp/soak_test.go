@@ -45,26 +45,26 @@ func abandon(f *fixture, n int) {
 		switch n / 2 % 4 {
 		case 0: // at once
 		case 1:
-			_, _ = io.WriteString(c.conn, openStream[:40])
+			_, _ = io.WriteString(c.Conn, openStream[:40])
 		case 2:
-			c.send(openStream)
-			c.expect(`</stream:features>`)
+			c.Send(openStream)
+			c.Expect(`</stream:features>`)
 		case 3:
-			c.send(openStream + `<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-			c.expect(`<proceed [^>]*/>`)
-			_, _ = c.conn.Write([]byte("\x16\x03\x01\x02\x00\x01"))
+			c.Send(openStream + `<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
+			c.Expect(`<proceed [^>]*/>`)
+			_, _ = c.Conn.Write([]byte("\x16\x03\x01\x02\x00\x01"))
 		}
 		return
 	}
-	c.conn = tlsClient(f, c)
+	c.Conn = tlsClient(f, c)
 	if n/2%5 == 0 {
 		return
 	}
-	c.send(openStream)
-	c.expect(`</stream:features>`)
+	c.Send(openStream)
+	c.Expect(`</stream:features>`)
 	switch n / 2 % 5 {
 	case 1:
-		c.send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-256'>eSwsbj1hbGljZSxyPWFiYw==</auth>`)
+		c.Send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='SCRAM-SHA-256'>eSwsbj1hbGljZSxyPWFiYw==</auth>`)
 	case 2:
 		c.login("alice")
 	case 3:
@@ -73,8 +73,8 @@ func abandon(f *fixture, n int) {
 	case 4:
 		c.login("alice")
 		c.bind(fmt.Sprint("r", n))
-		c.send(enableResume)
-		c.expect(`<enabled `)
+		c.Send(enableResume)
+		c.Expect(`<enabled `)
 	}
 }
 

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/testutil/xmpptest"
 	"muster/router/stanza"
 )
 
@@ -25,18 +26,18 @@ func TestStopInTheMiddle(t *testing.T) {
 			f.router.mu.Lock()
 			f.router.bindWait = busy
 			f.router.mu.Unlock()
-			c.send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
+			c.Send(`<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>`)
 			f.until("it binds", func() bool { return waiting.Load() == 1 })
 		},
 		"a handshake": func(f *fixture) {
 			c := f.dialTo(1)
-			c.send("\x16\x03\x01\x02\x00\x01")
+			c.Send("\x16\x03\x01\x02\x00\x01")
 			f.until("it is in", func() bool { return f.srv.Figures().Connections == 1 })
 		},
 		"a late answer to a failed login": func(f *fixture) {
 			f.guess(accountLimit + 5)
 			c, _ := f.beforeLogin()
-			c.send(plainLogin("alice", "wrong"))
+			c.Send(xmpptest.Plain("alice", "wrong"))
 			f.until("it waits", func() bool { return f.srv.Figures().LoginsFailed == 1 })
 		},
 		"a client that reads nothing": func(f *fixture) {
@@ -50,7 +51,7 @@ func TestStopInTheMiddle(t *testing.T) {
 			f.router.mu.Lock()
 			f.router.receive = func(*fakeSession, *stanza.Packet) error { busy(f.srv.running().ctx); return context.Canceled }
 			f.router.mu.Unlock()
-			c.send(`<presence/>`)
+			c.Send(`<presence/>`)
 			f.until("it waits", func() bool { return waiting.Load() == 1 })
 		},
 		"a lost client": func(f *fixture) {
@@ -58,12 +59,12 @@ func TestStopInTheMiddle(t *testing.T) {
 			f.drop(c)
 		},
 		"half a stanza": func(f *fixture) {
-			f.online("alice", "desk").send(`<message><body>`)
+			f.online("alice", "desk").Send(`<message><body>`)
 		},
 		"a throttled flood": func(f *fixture) {
 			f.set("c2s.byte_rate", "1024")
 			c := f.online("alice", "desk")
-			go func() { _, _ = io.WriteString(c.conn, strings.Repeat(" ", 1<<20)) }()
+			go func() { _, _ = io.WriteString(c.Conn, strings.Repeat(" ", 1<<20)) }()
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -107,10 +108,10 @@ func TestRecordsAreWeighed(t *testing.T) {
 		c := f.online("alice", "desk")
 		begin := time.Now()
 		for range 500 { // 11,500 bytes on the wire
-			c.send(" ")
+			c.Send(" ")
 		}
-		c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-		c.expect(`type="result" id="p"`)
+		c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+		c.Expect(`type="result" id="p"`)
 		if took := time.Since(begin); took < 500*time.Millisecond {
 			t.Errorf("took %v", took)
 		}
@@ -130,8 +131,8 @@ func TestStopOfADepartingNode(t *testing.T) {
 	f.router.departing = true
 	f.router.mu.Unlock()
 	f.stop()
-	plain.expect(`<stream:error><system-shutdown`)
-	if rest := connected.closed(); strings.Contains(rest, "</stream:stream>") || strings.Contains(rest, "<stream:error>") {
+	plain.Expect(`<stream:error><system-shutdown`)
+	if rest := connected.Closed(); strings.Contains(rest, "</stream:stream>") || strings.Contains(rest, "<stream:error>") {
 		t.Errorf("a stream that goes on elsewhere was ended: %s", rest)
 	}
 	for _, s := range all {

@@ -19,8 +19,8 @@ const enableResume = `<enable xmlns='urn:xmpp:sm:3' resume='true'/>`
 func (f *fixture) managed(user, resource string) (*client, string) {
 	f.tb.Helper()
 	c := f.online(user, resource)
-	c.send(enableResume)
-	return c, c.expect(`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='([^']+)' max='300'/>`)
+	c.Send(enableResume)
+	return c, c.Expect(`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='([^']+)' max='300'/>`)
 }
 
 // returning returns a client that is logged in and has not bound.
@@ -46,32 +46,32 @@ func (f *fixture) deliver(full, id string) error {
 func (f *fixture) drop(c *client) {
 	f.tb.Helper()
 	before := f.srv.Figures().Hibernated
-	c.conn.Close()
+	c.Conn.Close()
 	f.until("the connection counts as lost", func() bool { return f.srv.Figures().Hibernated == before+1 })
 }
 
 func TestAcknowledgements(t *testing.T) {
 	f := start(t)
 	c, _ := f.managed("alice", "desk")
-	c.send(`<r xmlns='urn:xmpp:sm:3'/>`)
-	c.expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
-	c.send(`<message to='bob@example.com/x'><body>1</body></message>` + `<iq type='get' id='bad'/>` + `<presence/>` + ` ` + `<r xmlns='urn:xmpp:sm:3'/>`)
-	c.expect(`<a xmlns='urn:xmpp:sm:3' h='3'/>`)
+	c.Send(`<r xmlns='urn:xmpp:sm:3'/>`)
+	c.Expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
+	c.Send(`<message to='bob@example.com/x'><body>1</body></message>` + `<iq type='get' id='bad'/>` + `<presence/>` + ` ` + `<r xmlns='urn:xmpp:sm:3'/>`)
+	c.Expect(`<a xmlns='urn:xmpp:sm:3' h='3'/>`)
 	for i := range promptPace.stanzas {
 		if err := f.deliver(c.full, fmt.Sprint(i)); err != nil {
 			t.Fatal(err)
 		}
 	}
-	c.expect(`<r xmlns='urn:xmpp:sm:3'/>`) // soon, without waiting for the sweeper
-	c.send(fmt.Sprintf(`<a xmlns='urn:xmpp:sm:3' h='%d'/>`, promptPace.stanzas+1))
+	c.Expect(`<r xmlns='urn:xmpp:sm:3'/>`) // soon, without waiting for the sweeper
+	c.Send(fmt.Sprintf(`<a xmlns='urn:xmpp:sm:3' h='%d'/>`, promptPace.stanzas+1))
 	s := f.router.session(c.full).sink.(*session)
 	f.until("all is acknowledged", func() bool {
 		s.mu.Lock()
 		defer s.mu.Unlock()
 		return len(s.sm.unacked) == 0 && s.bytes == 0
 	})
-	c.send(`</stream:stream>`)
-	c.expect(`<a xmlns='urn:xmpp:sm:3' h='3'/></stream:stream>`)
+	c.Send(`</stream:stream>`)
+	c.Expect(`<a xmlns='urn:xmpp:sm:3' h='3'/></stream:stream>`)
 }
 
 func TestFewStanzasAreAcknowledgedToo(t *testing.T) {
@@ -81,8 +81,8 @@ func TestFewStanzasAreAcknowledgedToo(t *testing.T) {
 		if err := f.deliver(c.full, "only"); err != nil {
 			t.Fatal(err)
 		}
-		c.expect(`id="only"`)
-		c.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
+		c.Expect(`id="only"`)
+		c.Expect(`<r xmlns='urn:xmpp:sm:3'/>`)
 	})
 }
 
@@ -90,11 +90,11 @@ func TestResume(t *testing.T) {
 	f := start(t)
 	c, id := f.managed("alice", "desk")
 	full := c.full
-	c.send(`<message to='bob@example.com/x' id='in1'><body>1</body></message>`)
+	c.Send(`<message to='bob@example.com/x' id='in1'><body>1</body></message>`)
 	if err := f.deliver(full, "one"); err != nil {
 		t.Fatal(err)
 	}
-	c.expect(`id="one"`)
+	c.Expect(`id="one"`)
 	f.until("the message is in", func() bool { return len(f.router.packets()) == 1 })
 	f.drop(c)
 	for _, m := range []string{"two", "three"} {
@@ -103,10 +103,10 @@ func TestResume(t *testing.T) {
 		}
 	}
 	back := f.returning("alice")
-	back.send(resumeElement(id, 1))
-	back.expect(`^<resumed xmlns='urn:xmpp:sm:3' h='1' previd='` + id + `'/><message [^>]*id="two".*<message [^>]*id="three"`)
-	back.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	back.expect(`to="alice@example.com/desk" type="result" id="p"`)
+	back.Send(resumeElement(id, 1))
+	back.Expect(`^<resumed xmlns='urn:xmpp:sm:3' h='1' previd='` + id + `'/><message [^>]*id="two".*<message [^>]*id="three"`)
+	back.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	back.Expect(`to="alice@example.com/desk" type="result" id="p"`)
 	select {
 	case <-f.router.session(full).ended:
 		t.Error("the session was ended")
@@ -114,8 +114,8 @@ func TestResume(t *testing.T) {
 	}
 	f.drop(back)
 	again := f.returning("alice") // it had read neither of the last three
-	again.send(resumeElement(id, 1))
-	again.expect(`<resumed [^>]*h='2'[^>]*/><message [^>]*id="two".*id="three".*id="p"`)
+	again.Send(resumeElement(id, 1))
+	again.Expect(`<resumed [^>]*h='2'[^>]*/><message [^>]*id="two".*id="three".*id="p"`)
 	if m := f.srv.Figures(); m.Resumed != 2 || m.Hibernated != 0 || m.Sessions != 1 {
 		t.Errorf("metrics %+v", m)
 	}
@@ -125,12 +125,12 @@ func TestResumeFromALiveConnection(t *testing.T) {
 	f := start(t)
 	c, id := f.managed("alice", "desk")
 	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`<resumed `)
-	c.expect(`<stream:error><conflict`)
-	c.closed()
-	back.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	back.expect(`type="result" id="p"`)
+	back.Send(resumeElement(id, 0))
+	back.Expect(`<resumed `)
+	c.Expect(`<stream:error><conflict`)
+	c.Closed()
+	back.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	back.Expect(`type="result" id="p"`)
 }
 
 func TestResumeRefused(t *testing.T) {
@@ -150,45 +150,45 @@ func TestResumeRefused(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			f := f.in(t)
 			back := f.returning(tt.user)
-			back.send(`<resume xmlns='urn:xmpp:sm:3' previd='` + tt.id + `' h='` + tt.h + `'/>`)
-			back.expect(tt.want)
+			back.Send(`<resume xmlns='urn:xmpp:sm:3' previd='` + tt.id + `' h='` + tt.h + `'/>`)
+			back.Expect(tt.want)
 			back.bind("after-" + strings.ReplaceAll(tt.name, " ", "-")) // a refused resumption does not end the stream
 		})
 	}
 	t.Run("too high a count", func(t *testing.T) {
 		back := f.in(t).returning("alice")
-		back.send(resumeElement(id, 7))
-		back.expect(`<stream:error><undefined-condition .*<handled-count-too-high xmlns="urn:xmpp:sm:3" h="7" send-count="0"/>`)
+		back.Send(resumeElement(id, 7))
+		back.Expect(`<stream:error><undefined-condition .*<handled-count-too-high xmlns="urn:xmpp:sm:3" h="7" send-count="0"/>`)
 	})
 	t.Run("the session is still there", func(t *testing.T) {
 		back := f.in(t).returning("alice")
-		back.send(resumeElement(id, 0))
-		back.expect(`<resumed `)
+		back.Send(resumeElement(id, 0))
+		back.Expect(`<resumed `)
 	})
 }
 
 func TestAcknowledgedTooMuch(t *testing.T) {
 	f := start(t)
 	c, _ := f.managed("alice", "desk")
-	c.send(`<a xmlns='urn:xmpp:sm:3' h='1'/>`)
-	c.expect(`<stream:error><undefined-condition .*<handled-count-too-high xmlns="urn:xmpp:sm:3" h="1" send-count="0"/>`)
+	c.Send(`<a xmlns='urn:xmpp:sm:3' h='1'/>`)
+	c.Expect(`<stream:error><undefined-condition .*<handled-count-too-high xmlns="urn:xmpp:sm:3" h="1" send-count="0"/>`)
 }
 
 func TestEnableTwice(t *testing.T) {
 	f := start(t)
 	c, _ := f.managed("alice", "desk")
-	c.send(enableResume)
-	c.expect(`<failed xmlns='urn:xmpp:sm:3'><unexpected-request [^>]*/></failed><stream:error>`)
+	c.Send(enableResume)
+	c.Expect(`<failed xmlns='urn:xmpp:sm:3'><unexpected-request [^>]*/></failed><stream:error>`)
 }
 
 func TestExpiryHandsBackWhatWasNotDelivered(t *testing.T) {
 	timed(t, func(t *testing.T) {
 		f := start(t, "c2s.resume_timeout", "1s")
 		c := f.online("alice", "desk")
-		c.send(enableResume)
-		id := c.expect(`id='([^']+)' max='1'`)
+		c.Send(enableResume)
+		id := c.Expect(`id='([^']+)' max='1'`)
 		full := c.full
-		c.send(`<presence/><presence/>`)
+		c.Send(`<presence/><presence/>`)
 		f.until("both are in", func() bool { return len(f.router.packets()) == 2 })
 		f.drop(c)
 		if err := f.deliver(full, "late"); err != nil {
@@ -203,8 +203,8 @@ func TestExpiryHandsBackWhatWasNotDelivered(t *testing.T) {
 			t.Errorf("delivery to an ended session: %v", err)
 		}
 		back := f.returning("alice")
-		back.send(resumeElement(id, 0))
-		back.expect(`<failed xmlns='urn:xmpp:sm:3' h='2'><item-not-found `) // the count is still known
+		back.Send(resumeElement(id, 0))
+		back.Expect(`<failed xmlns='urn:xmpp:sm:3' h='2'><item-not-found `) // the count is still known
 		if m := f.srv.Figures(); m.Hibernated != 0 || m.Sessions != 0 || m.ResumeFailed != 1 {
 			t.Errorf("metrics %+v", m)
 		}
@@ -216,11 +216,11 @@ func TestWithoutResumptionALostConnectionEndsTheSession(t *testing.T) {
 	for _, enable := range []string{"", `<enable xmlns='urn:xmpp:sm:3'/>`} {
 		c := f.online("alice", "desk")
 		if enable != "" {
-			c.send(enable)
-			c.expect(`<enabled xmlns='urn:xmpp:sm:3'/>`)
+			c.Send(enable)
+			c.Expect(`<enabled xmlns='urn:xmpp:sm:3'/>`)
 		}
 		s := f.router.session(c.full)
-		c.conn.Close()
+		c.Conn.Close()
 		s.wait(t)
 		if s.clean {
 			t.Error("a lost connection counts as a clean end")
@@ -232,22 +232,22 @@ func TestWithoutResumptionALostConnectionEndsTheSession(t *testing.T) {
 func TestDisconnected(t *testing.T) {
 	f := start(t)
 	c, id := f.managed("alice", "desk")
-	c.send(`<presence/>`)
+	c.Send(`<presence/>`)
 	f.until("the presence is in", func() bool { return len(f.router.packets()) == 1 })
 	sink := f.router.session(c.full).sink.(router.Disconnecter)
 	sink.Disconnect()
-	if rest := c.closed(); rest != "" {
+	if rest := c.Closed(); rest != "" {
 		t.Errorf("the client was told %q", rest)
 	}
 	f.until("the connection counts as lost", func() bool { return f.srv.Figures().Hibernated == 1 })
 	sink.Disconnect() // nobody is there
 	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`<resumed [^>]*h='1'`)
+	back.Send(resumeElement(id, 0))
+	back.Expect(`<resumed [^>]*h='1'`)
 	plain := f.online("bob", "desk")
 	s := f.router.session(plain.full)
 	s.sink.(router.Disconnecter).Disconnect()
-	plain.closed()
+	plain.Closed()
 	if s.wait(t); s.clean {
 		t.Error("a broken connection counts as a clean end")
 	}
@@ -304,7 +304,7 @@ func TestConflictEndsTheOlderSession(t *testing.T) {
 	old := f.online("alice", "desk")
 	s := f.router.session(old.full)
 	f.online("alice", "desk")
-	old.expect(`<stream:error><conflict`)
+	old.Expect(`<stream:error><conflict`)
 	s.wait(t)
 }
 
@@ -316,8 +316,8 @@ func TestARouterThatEndsALostSession(t *testing.T) {
 	s.sink.End(stanza.StreamNotAuthorized, "disabled")
 	s.wait(t)
 	back := f.returning("alice")
-	back.send(resumeElement(id, 0))
-	back.expect(`<failed `)
+	back.Send(resumeElement(id, 0))
+	back.Expect(`<failed `)
 }
 
 func TestIdleClientsAreAsked(t *testing.T) {
@@ -325,11 +325,11 @@ func TestIdleClientsAreAsked(t *testing.T) {
 		f := start(t, "c2s.idle_timeout", "1s", "c2s.probe_timeout", "500ms")
 		plain := f.online("alice", "plain")
 		managed, _ := f.managed("bob", "managed")
-		plain.expect(`<iq from="example.com" type="get" id="alive-1"><ping xmlns="urn:xmpp:ping"/></iq>`)
-		managed.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
-		managed.send(`<a xmlns='urn:xmpp:sm:3' h='0'/>`) // alive; the other one says nothing
+		plain.Expect(`<iq from="example.com" type="get" id="alive-1"><ping xmlns="urn:xmpp:ping"/></iq>`)
+		managed.Expect(`<r xmlns='urn:xmpp:sm:3'/>`)
+		managed.Send(`<a xmlns='urn:xmpp:sm:3' h='0'/>`) // alive; the other one says nothing
 		f.router.session(plain.full).wait(t)
-		managed.expect(`<r xmlns='urn:xmpp:sm:3'/>`)
+		managed.Expect(`<r xmlns='urn:xmpp:sm:3'/>`)
 	})
 }
 
@@ -341,10 +341,10 @@ func TestAcknowledgedSoon(t *testing.T) {
 		f.router.mu.Lock()
 		f.router.silent = true // as without a majority
 		f.router.mu.Unlock()
-		c.send(`<message to='bob@example.com'><body>x</body></message><r xmlns='urn:xmpp:sm:3'/>`)
-		c.expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
+		c.Send(`<message to='bob@example.com'><body>x</body></message><r xmlns='urn:xmpp:sm:3'/>`)
+		c.Expect(`<a xmlns='urn:xmpp:sm:3' h='0'/>`)
 		f.router.session(c.full).sink.(router.Counter).Handled(1, 1)
-		c.expect(`<a xmlns='urn:xmpp:sm:3' h='1'/>`)
+		c.Expect(`<a xmlns='urn:xmpp:sm:3' h='1'/>`)
 	})
 }
 
@@ -354,7 +354,7 @@ func TestReceived(t *testing.T) {
 	c, _ := f.managed("alice", "desk")
 	s := f.router.session(c.full)
 	deliverKept(t, s)
-	c.expect(`id="2"`)
+	c.Expect(`id="2"`)
 	f.drop(c)
 	s.sink.(router.Mover).Received(2)
 	f.until("two are confirmed", func() bool { return slices.Equal(s.confirmed(), []uint64{1, 2}) })
@@ -430,8 +430,8 @@ func TestUnauthorisedClientsResumeNothing(t *testing.T) {
 	f.drop(c)
 	thief := f.dial()
 	thief.startTLS(f)
-	thief.send(resumeElement(id, 0))
-	thief.expect(`<failed xmlns='urn:xmpp:sm:3'><unexpected-request `)
+	thief.Send(resumeElement(id, 0))
+	thief.Expect(`<failed xmlns='urn:xmpp:sm:3'><unexpected-request `)
 }
 
 func TestLocationIsTold(t *testing.T) {
@@ -440,12 +440,12 @@ func TestLocationIsTold(t *testing.T) {
 	d, _ := f.secured("")
 	d.login("alice")
 	d.bind("tab")
-	d.send(enableResume)
-	d.expect(`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='[^']+' max='300' location="node2.example.com:5223"/>`)
+	d.Send(enableResume)
+	d.Expect(`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='[^']+' max='300' location="node2.example.com:5223"/>`)
 	c := f.online("alice", "desk")
-	c.send(enableResume)
-	c.expect(`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='[^']+' max='300' location="node2.example.com:5222"/>`)
+	c.Send(enableResume)
+	c.Expect(`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='[^']+' max='300' location="node2.example.com:5222"/>`)
 	other := f.online("alice", "phone")
-	other.send(`<enable xmlns='urn:xmpp:sm:3'/>`) // which cannot be resumed anywhere
-	other.expect(`<enabled xmlns='urn:xmpp:sm:3'/>`)
+	other.Send(`<enable xmlns='urn:xmpp:sm:3'/>`) // which cannot be resumed anywhere
+	other.Expect(`<enabled xmlns='urn:xmpp:sm:3'/>`)
 }

@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/testutil/xmpptest"
 	"muster/router/stanza"
 )
 
@@ -16,14 +17,14 @@ func TestLoginBindAndMessage(t *testing.T) {
 	if alice.full != "alice@example.com/desk" || bob.full != "bob@example.com/phone" {
 		t.Fatalf("bound %s and %s", alice.full, bob.full)
 	}
-	alice.send(`<message to='bob@example.com/phone' type='chat' id='m1'><body>hello &amp; welcome</body></message>`)
-	got := bob.expect(`<message .*</message>`)
+	alice.Send(`<message to='bob@example.com/phone' type='chat' id='m1'><body>hello &amp; welcome</body></message>`)
+	got := bob.Expect(`<message .*</message>`)
 	want := `<message from="alice@example.com/desk" to="bob@example.com/phone" type="chat" id="m1"><body>hello &amp; welcome</body></message>`
 	if got != want {
 		t.Errorf("got  %s\nwant %s", got, want)
 	}
-	bob.send(`</stream:stream>`)
-	bob.expect(`</stream:stream>`)
+	bob.Send(`</stream:stream>`)
+	bob.Expect(`</stream:stream>`)
 	s := f.router.session("bob@example.com/phone")
 	s.wait(t)
 	if !s.clean || len(s.undelivered) != 0 {
@@ -50,16 +51,16 @@ func TestDirectTLS(t *testing.T) {
 			c := f.dialTo(1)
 			conf := f.tlsConfig()
 			conf.NextProtos = tt.protos
-			conn := tls.Client(c.conn, conf)
+			conn := tls.Client(c.Conn, conf)
 			if err := conn.Handshake(); (err == nil) != tt.ok {
 				t.Fatalf("handshake: %v", err)
 			}
 			if !tt.ok {
 				return
 			}
-			c.conn = conn
-			c.send(openStream)
-			features := c.expect(`<stream:features>.*</stream:features>`)
+			c.Conn = conn
+			c.Send(openStream)
+			features := c.Expect(`<stream:features>.*</stream:features>`)
 			for _, want := range []string{"SCRAM-SHA-256-PLUS</mechanism><mechanism>SCRAM-SHA-1-PLUS</mechanism><mechanism>SCRAM-SHA-256</mechanism><mechanism>SCRAM-SHA-1</mechanism><mechanism>PLAIN",
 				"channel-binding type='tls-exporter'", "channel-binding type='tls-server-end-point'", "<max-bytes>10240</max-bytes>"} {
 				if !strings.Contains(features, want) {
@@ -76,7 +77,7 @@ func TestOldTLSIsRefused(t *testing.T) {
 	c := f.dialTo(1)
 	conf := f.tlsConfig()
 	conf.MinVersion, conf.MaxVersion = tls.VersionTLS10, tls.VersionTLS11
-	if err := tls.Client(c.conn, conf).Handshake(); err == nil {
+	if err := tls.Client(c.Conn, conf).Handshake(); err == nil {
 		t.Error("TLS 1.1 was accepted")
 	}
 	f.until("the failure is counted", func() bool { return f.srv.Figures().TLSFailed == 1 })
@@ -86,10 +87,10 @@ func TestFeaturesAfterLogin(t *testing.T) {
 	f := start(t)
 	c := f.dial()
 	c.startTLS(f)
-	c.send(plainLogin("alice", testPassword))
-	c.expect(`<success [^>]*/>`)
-	c.send(openStream)
-	features := c.expect(`<stream:features>.*</stream:features>`)
+	c.Send(xmpptest.Plain("alice", testPassword))
+	c.Expect(`<success [^>]*/>`)
+	c.Send(openStream)
+	features := c.Expect(`<stream:features>.*</stream:features>`)
 	for _, want := range []string{"<bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/>", "<session xmlns='urn:ietf:params:xml:ns:xmpp-session'><optional/></session>",
 		"<sm xmlns='urn:xmpp:sm:3'/>", "<csi xmlns='urn:xmpp:csi:0'/>", "urn:xmpp:features:rosterver", "<max-bytes>262144</max-bytes><idle-seconds>110</idle-seconds>"} {
 		if !strings.Contains(features, want) {
@@ -120,7 +121,7 @@ func TestStreamErrorsBeforeLogin(t *testing.T) {
 		{"comment", openStream + "<!-- hello -->", "restricted-xml"},
 		{"processing instruction", openStream + "<?php ?>", "restricted-xml"},
 		{"entity", openStream + "<starttls>&bomb;</starttls>", "restricted-xml"},
-		{"login in clear", openStream + plainLogin("alice", testPassword), "policy-violation"},
+		{"login in clear", openStream + xmpptest.Plain("alice", testPassword), "policy-violation"},
 		{"stanza in clear", openStream + "<message to='bob@example.com'><body>x</body></message>", "policy-violation"},
 		{"second header", openStream + "<stream:stream/>", "policy-violation"},
 		{"too large before login", openStream + "<starttls>" + strings.Repeat("x", 11<<10), "policy-violation"},
@@ -130,10 +131,10 @@ func TestStreamErrorsBeforeLogin(t *testing.T) {
 		t.Run(tt.name, func(t *testing.T) {
 			f := f.in(t)
 			c := f.dial()
-			c.send(tt.send)
-			c.expect(`^<\?xml version='1.0'\?><stream:stream [^>]*id='[^']{20,}'[^>]*from="example.com"[^>]*>`)
-			c.expect(`<stream:error><(` + tt.want + `) xmlns="urn:ietf:params:xml:ns:xmpp-streams"`)
-			if rest := c.closed(); !strings.HasSuffix(rest, "</stream:stream>") {
+			c.Send(tt.send)
+			c.Expect(`^<\?xml version='1.0'\?><stream:stream [^>]*id='[^']{20,}'[^>]*from="example.com"[^>]*>`)
+			c.Expect(`<stream:error><(` + tt.want + `) xmlns="urn:ietf:params:xml:ns:xmpp-streams"`)
+			if rest := c.Closed(); !strings.HasSuffix(rest, "</stream:stream>") {
 				t.Errorf("the stream was not closed: %q", rest)
 			}
 		})
@@ -152,7 +153,7 @@ func TestStreamErrorsInASession(t *testing.T) {
 		{"sender in the server's name", `<iq from='example.com' type='set' id='1'><query xmlns='jabber:iq:roster'/></iq>`, "invalid-from"},
 		{"unknown element", `<telegram xmlns='urn:x'/>`, "unsupported-stanza-type"},
 		{"unknown stanza", `<telegram/>`, "unsupported-stanza-type"},
-		{"login again", plainLogin("alice", testPassword), "unsupported-stanza-type"},
+		{"login again", xmpptest.Plain("alice", testPassword), "unsupported-stanza-type"},
 		{"new stream", openStream, "not-well-formed|not-authorized|restricted-xml"},
 		{"document type", `<!DOCTYPE a>`, "restricted-xml"},
 		{"comment", `<message><!-- x --></message>`, "restricted-xml"},
@@ -167,12 +168,12 @@ func TestStreamErrorsInASession(t *testing.T) {
 			bystander := f.online("bob", "")
 			c := f.online("alice", "")
 			session := f.router.session(c.full)
-			_, _ = c.conn.Write([]byte(tt.send)) // the server may hang up meanwhile
-			c.expect(`<stream:error><(` + tt.want + `) xmlns="urn:ietf:params:xml:ns:xmpp-streams"`)
-			c.expect(`</stream:stream>`)
+			_, _ = c.Conn.Write([]byte(tt.send)) // the server may hang up meanwhile
+			c.Expect(`<stream:error><(` + tt.want + `) xmlns="urn:ietf:params:xml:ns:xmpp-streams"`)
+			c.Expect(`</stream:stream>`)
 			session.wait(t)
-			bystander.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-			bystander.expect(`<iq [^>]*type="result" id="p"`)
+			bystander.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+			bystander.Expect(`<iq [^>]*type="result" id="p"`)
 		})
 	}
 	if n := f.srv.Figures().Panics; n != 0 {
@@ -198,9 +199,9 @@ func TestStanzaErrorsInASession(t *testing.T) {
 		{"own full sender", `<iq from='alice@example.com/desk' type='get' id='7'><ping xmlns='urn:xmpp:ping'/></iq>`, `<iq [^>]*type="result" id="7"`},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
-			c.tb = t
-			c.send(tt.send)
-			c.expect(tt.want)
+			c.TB = t
+			c.Send(tt.send)
+			c.Expect(tt.want)
 		})
 	}
 }
@@ -219,16 +220,16 @@ func TestLanguage(t *testing.T) {
 			f := start(t)
 			c := f.dial()
 			c.startTLS(f)
-			c.send(plainLogin("alice", testPassword))
-			c.expect(`<success [^>]*/>`)
-			c.send(strings.Replace(openStream, " to=", " xml:lang='"+tt.stream+"' to=", 1))
-			c.expect(`</stream:features>`)
+			c.Send(xmpptest.Plain("alice", testPassword))
+			c.Expect(`<success [^>]*/>`)
+			c.Send(strings.Replace(openStream, " to=", " xml:lang='"+tt.stream+"' to=", 1))
+			c.Expect(`</stream:features>`)
 			c.bind("desk")
 			lang := ""
 			if tt.stanza != "" {
 				lang = "xml:lang='" + tt.stanza + "'"
 			}
-			c.send(`<message to='bob@example.com/x' id='1' ` + lang + `><body>x</body></message>`)
+			c.Send(`<message to='bob@example.com/x' id='1' ` + lang + `><body>x</body></message>`)
 			f.until("the message", func() bool { return len(f.router.packets()) == 1 })
 			if p := f.router.packets()[0]; p.Lang != tt.want {
 				t.Errorf("language %q, want %q", p.Lang, tt.want)
@@ -240,7 +241,7 @@ func TestLanguage(t *testing.T) {
 func TestForgedChildrenAreStripped(t *testing.T) {
 	f := start(t)
 	c := f.online("alice", "desk")
-	c.send(`<message to='bob@example.com/x' id='1'><body>x</body><stanza-id xmlns='urn:xmpp:sid:0' by='bob@example.com' id='1'/><received xmlns='urn:xmpp:carbons:2'/></message>`)
+	c.Send(`<message to='bob@example.com/x' id='1'><body>x</body><stanza-id xmlns='urn:xmpp:sid:0' by='bob@example.com' id='1'/><received xmlns='urn:xmpp:carbons:2'/></message>`)
 	f.until("the message", func() bool { return len(f.router.packets()) == 1 })
 	p := f.router.packets()[0]
 	if string(p.Inner) != "<body>x</body>" || p.From.String() != "alice@example.com/desk" {
@@ -254,50 +255,50 @@ func TestNothingBeforeItsTime(t *testing.T) {
 		f := f.in(t)
 		c := f.dial()
 		c.startTLS(f)
-		c.send(`<message to='bob@example.com'><body>x</body></message>`)
-		c.expect(`<stream:error><not-authorized`)
+		c.Send(`<message to='bob@example.com'><body>x</body></message>`)
+		c.Expect(`<stream:error><not-authorized`)
 	})
 	t.Run("stanza before bind", func(t *testing.T) {
 		f := f.in(t)
 		c := f.dial()
 		c.startTLS(f)
 		c.login("alice")
-		c.send(`<message to='bob@example.com'><body>x</body></message>`)
-		c.expect(`<stream:error><not-authorized`)
+		c.Send(`<message to='bob@example.com'><body>x</body></message>`)
+		c.Expect(`<stream:error><not-authorized`)
 	})
 	t.Run("stream management before bind", func(t *testing.T) {
 		f := f.in(t)
 		c := f.dial()
 		c.startTLS(f)
 		c.login("alice")
-		c.send(`<enable xmlns='urn:xmpp:sm:3'/>`)
-		c.expect(`<failed xmlns='urn:xmpp:sm:3'><unexpected-request `)
+		c.Send(`<enable xmlns='urn:xmpp:sm:3'/>`)
+		c.Expect(`<failed xmlns='urn:xmpp:sm:3'><unexpected-request `)
 		c.bind("desk")
 	})
 	t.Run("another domain after TLS", func(t *testing.T) {
 		f := f.in(t)
 		f.rig.Must(addDomain("other.example"))
 		c := f.dial()
-		c.send(openStream)
-		c.expect(`</stream:features>`)
-		c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
-		c.expect(`<proceed [^>]*/>`)
-		tc := tls.Client(c.conn, f.tlsConfig())
+		c.Send(openStream)
+		c.Expect(`</stream:features>`)
+		c.Send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>`)
+		c.Expect(`<proceed [^>]*/>`)
+		tc := tls.Client(c.Conn, f.tlsConfig())
 		if err := tc.Handshake(); err != nil {
 			t.Fatal(err)
 		}
-		c.conn = tc
-		c.send(header("example.com", "other.example"))
-		c.expect(`<stream:error><host-unknown`)
+		c.Conn = tc
+		c.Send(header("example.com", "other.example"))
+		c.Expect(`<stream:error><host-unknown`)
 	})
 	t.Run("another sender after login", func(t *testing.T) {
 		f := f.in(t)
 		c := f.dial()
 		c.startTLS(f)
-		c.send(plainLogin("alice", testPassword))
-		c.expect(`<success [^>]*/>`)
-		c.send(header("to='", "from='bob@example.com' to='"))
-		c.expect(`<stream:error><invalid-from`)
+		c.Send(xmpptest.Plain("alice", testPassword))
+		c.Expect(`<success [^>]*/>`)
+		c.Send(header("to='", "from='bob@example.com' to='"))
+		c.Expect(`<stream:error><invalid-from`)
 	})
 	if got := f.router.packets(); len(got) != 0 {
 		t.Errorf("%d stanzas reached the router", len(got))
@@ -309,11 +310,11 @@ func TestCommandInjection(t *testing.T) {
 	timed(t, func(t *testing.T) {
 		f := start(t)
 		c := f.dial()
-		c.send(openStream)
-		c.expect(`</stream:features>`)
-		c.send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>` + openStream + plainLogin("alice", testPassword))
-		c.expect(`<proceed [^>]*/>`)
-		tc := tls.Client(c.conn, f.tlsConfig())
+		c.Send(openStream)
+		c.Expect(`</stream:features>`)
+		c.Send(`<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>` + openStream + xmpptest.Plain("alice", testPassword))
+		c.Expect(`<proceed [^>]*/>`)
+		tc := tls.Client(c.Conn, f.tlsConfig())
 		if err := tc.Handshake(); err != nil {
 			t.Fatal(err)
 		}
@@ -330,10 +331,10 @@ func TestCommandInjection(t *testing.T) {
 func TestKeepAlive(t *testing.T) {
 	f := start(t)
 	c := f.online("alice", "desk")
-	c.send(" ")
-	c.send("\n \t")
-	c.send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
-	c.expect(`<iq [^>]*type="result" id="p"`)
+	c.Send(" ")
+	c.Send("\n \t")
+	c.Send(`<iq type='get' id='p'><ping xmlns='urn:xmpp:ping'/></iq>`)
+	c.Expect(`<iq [^>]*type="result" id="p"`)
 }
 
 // TestByteByByte: a stream may arrive in any pieces.
@@ -341,27 +342,27 @@ func TestByteByByte(t *testing.T) {
 	f := start(t)
 	c := f.online("alice", "desk")
 	for _, b := range []byte(`<iq type='get' id='pieces'><ping xmlns='urn:xmpp:ping'/></iq>`) {
-		c.send(string(b))
+		c.Send(string(b))
 	}
-	c.expect(`<iq [^>]*type="result" id="pieces"`)
+	c.Expect(`<iq [^>]*type="result" id="pieces"`)
 }
 
 func TestStopTellsEverybody(t *testing.T) {
 	f := start(t)
 	alice := f.online("alice", "desk")
 	waiting := f.dial()
-	waiting.send(openStream)
-	waiting.expect(`</stream:features>`)
+	waiting.Send(openStream)
+	waiting.Expect(`</stream:features>`)
 	silent := f.dial()
 	addr := f.srv.Addresses()[0].String()
 	f.until("all are connected", func() bool { return f.srv.Figures().Connections == 3 })
 	go f.stop()
 	for name, c := range map[string]*client{"in a session": alice, "before TLS": waiting, "before the header": silent} {
 		t.Run(name, func(t *testing.T) {
-			c.tb = t
-			c.expect(`<stream:error><system-shutdown`)
-			c.closed()
-			c.conn.Close()
+			c.TB = t
+			c.Expect(`<stream:error><system-shutdown`)
+			c.Closed()
+			c.Conn.Close()
 		})
 	}
 	f.router.session("alice@example.com/desk").wait(t)

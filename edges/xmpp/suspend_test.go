@@ -14,20 +14,20 @@ func TestStopHandsOverUnacked(t *testing.T) {
 	transports := map[string]func(f *fixture) func(){
 		"TCP": func(f *fixture) func() {
 			c, _ := f.managed("alice", "page")
-			return func() { c.send(ack) }
+			return func() { c.Send(ack) }
 		},
 		"WebSocket": func(f *fixture) func() {
 			c := f.dialWeb(f.web())
 			c.login("alice", "page")
-			c.send(enableResume)
-			c.expect(`<enabled .*/>`)
-			return func() { c.send(ack) }
+			c.Send(enableResume)
+			c.Expect(`<enabled .*/>`)
+			return func() { c.Send(ack) }
 		},
 		"BOSH": func(f *fixture) func() {
 			c := f.dialBosh(f.web())
 			c.login("alice", "page")
-			c.send("", enableResume, boshAny+`<enabled .*</body>`)
-			return func() { c.send("", ack, `<body .*`) }
+			c.Send("", enableResume, boshAny+`<enabled .*</body>`)
+			return func() { c.Send("", ack, `<body .*`) }
 		},
 	}
 	for name, login := range transports {

@@ -28,10 +28,10 @@ func TestSessionTickets(t *testing.T) {
 			conf.MaxVersion, conf.ClientSessionCache = tc.version, tls.NewLRUClientSessionCache(1)
 			connect := func(f *fixture) (resumed bool) {
 				c := f.in(t).dialTo(1)
-				secure := tls.Client(c.conn, conf)
-				c.conn = secure
-				c.send(openStream)
-				if features := c.expect(`<stream:features>.*</stream:features>`); !strings.Contains(features, bindEndPoint) {
+				secure := tls.Client(c.Conn, conf)
+				c.Conn = secure
+				c.Send(openStream)
+				if features := c.Expect(`<stream:features>.*</stream:features>`); !strings.Contains(features, bindEndPoint) {
 					t.Errorf("%s is not offered: %s", bindEndPoint, features)
 				}
 				return secure.ConnectionState().DidResume

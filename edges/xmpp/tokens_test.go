@@ -154,7 +154,7 @@ func given(t *testing.T, told, mechanism string) (h held) {
 func (s *tokenSite) token(node int, name, agent, mechanism string) held {
 	s.t.Helper()
 	c, _ := s.nodes[node].secured(name + "@example.com")
-	c.send(plain(name, userAgent(agent), requestToken(mechanism)))
+	c.Send(plain(name, userAgent(agent), requestToken(mechanism)))
 	h := given(s.t, c.welcomed(), mechanism)
 	if len(h.text) != 43 {
 		s.t.Fatalf("no token: %+v", h)
@@ -167,8 +167,8 @@ func (s *tokenSite) use(node int, name, agent string, h held, attrs string, more
 	s.t.Helper()
 	c, _ := s.nodes[node].secured(name + "@example.com")
 	binding := bindingOf(s.t, c, h.mechanism)
-	c.send(authenticate(h.mechanism, name+"\x00"+string(code(h.text, "Initiator", binding)), append(more, userAgent(agent), `<fast xmlns='urn:xmpp:fast:0' `+attrs+`/>`)...))
-	told := c.expect(`(?:<success .*</success><stream:features>|<failure .*</failure>)`)
+	c.Send(authenticate(h.mechanism, name+"\x00"+string(code(h.text, "Initiator", binding)), append(more, userAgent(agent), `<fast xmlns='urn:xmpp:fast:0' `+attrs+`/>`)...))
+	told := c.Expect(`(?:<success .*</success><stream:features>|<failure .*</failure>)`)
 	if proof := base64.StdEncoding.EncodeToString(code(h.text, "Responder", binding)); strings.HasPrefix(told, "<success") && between(told, "<additional-data>", "<") != proof {
 		s.t.Errorf("the server does not prove that it knows the token: %s", told)
 	}
@@ -184,7 +184,7 @@ func code(key, role string, binding []byte) []byte {
 // bindingOf computes the channel binding as a client does.
 func bindingOf(t *testing.T, c *client, mechanism string) []byte {
 	t.Helper()
-	state := c.conn.(*tls.Conn).ConnectionState()
+	state := c.Conn.(*tls.Conn).ConnectionState()
 	switch mechanism {
 	case "HT-SHA-256-EXPR":
 		b, err := state.ExportKeyingMaterial("EXPORTER-Channel-Binding", nil, 32)
@@ -318,7 +318,7 @@ func TestTokensExpire(t *testing.T) {
 	s.nodes[0].set("c2s.token_lifetime", "0s")
 	s.refuses("turned off", "invalid-mechanism", s.use(0, "alice", agentTwo, h, ""))
 	c, _ := s.nodes[0].secured("alice@example.com")
-	c.send(plain("alice", userAgent(agentOne), requestToken(none)))
+	c.Send(plain("alice", userAgent(agentOne), requestToken(none)))
 	if told := c.welcomed(); strings.Contains(told, "<token") {
 		t.Errorf("a token while they are turned off: %s", told)
 	}
@@ -349,7 +349,7 @@ func TestInvalidate(t *testing.T) {
 	s.accepts("another client's", s.use(0, "alice", agentTwo, other, ""))
 	for range 2 * token.MaxAhead {
 		c, _ := s.nodes[0].secured("")
-		c.send(plain("alice", userAgent(agentOne), requestToken(none)))
+		c.Send(plain("alice", userAgent(agentOne), requestToken(none)))
 		if h = given(t, c.welcomed(), none); h.text == "" {
 			return // the day's supply is used up
 		}
@@ -424,7 +424,7 @@ func TestTokensAreNotGuessed(t *testing.T) {
 		s.refuses("a void token", "not-authorized", s.use(0, fmt.Sprintf("user%d", i), agentOne, wrong, ""))
 	}
 	c, _ := f.secured("")
-	c.send(plain("bob"))
+	c.Send(plain("bob"))
 	c.welcomed()
 }
 
@@ -444,17 +444,17 @@ func TestTokensOfMalformedLogins(t *testing.T) {
 		{"code of the server", "alice\x00" + string(code(h.text, "Responder", nil)), "not-authorized"},
 	} {
 		c, _ := s.nodes[0].secured("")
-		c.send(authenticate(none, tt.initial, userAgent(agentOne), fast))
-		s.refuses(tt.name, tt.want, c.expect(`<failure .*</failure>`))
+		c.Send(authenticate(none, tt.initial, userAgent(agentOne), fast))
+		s.refuses(tt.name, tt.want, c.Expect(`<failure .*</failure>`))
 	}
 	c, _ := s.nodes[0].secured("")
-	c.send(authenticate(none, right, userAgent(agentOne)))
-	s.refuses("not said to be a token", "invalid-mechanism", c.expect(`<failure .*</failure>`))
-	c.send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='HT-SHA-256-NONE'>` + b64(right) + `</auth>`)
-	c.expect(`<failure xmlns="urn:ietf:params:xml:ns:xmpp-sasl"><invalid-mechanism/>`)
-	c.send(authenticate(none, "-", userAgent(agentOne), fast)) // in two steps, as any mechanism
-	c.expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
-	c.send(`<response xmlns='urn:xmpp:sasl:2'>` + b64(right) + `</response>`)
+	c.Send(authenticate(none, right, userAgent(agentOne)))
+	s.refuses("not said to be a token", "invalid-mechanism", c.Expect(`<failure .*</failure>`))
+	c.Send(`<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='HT-SHA-256-NONE'>` + b64(right) + `</auth>`)
+	c.Expect(`<failure xmlns="urn:ietf:params:xml:ns:xmpp-sasl"><invalid-mechanism/>`)
+	c.Send(authenticate(none, "-", userAgent(agentOne), fast)) // in two steps, as any mechanism
+	c.Expect(`<challenge xmlns='urn:xmpp:sasl:2'/>`)
+	c.Send(`<response xmlns='urn:xmpp:sasl:2'>` + b64(right) + `</response>`)
 	c.welcomed()
 }
 
@@ -471,7 +471,7 @@ func TestTokenRequestsWithoutAToken(t *testing.T) {
 		"user agent without id": `<user-agent><software>x</software></user-agent>` + requestToken(none),
 	} {
 		c, _ := s.nodes[0].secured("")
-		c.send(plain("alice", more))
+		c.Send(plain("alice", more))
 		if told := c.welcomed(); strings.Contains(told, "<token") {
 			t.Errorf("%s: %s", name, told)
 		}

@@ -24,8 +24,8 @@ func TestLostConnectionIsAway(t *testing.T) {
 					f.router.extension.Store(int64(time.Minute))
 				}
 				client := f.online("alice", "desk")
-				client.send(enableResume)
-				id := client.expect(`id='([^']+)'`)
+				client.Send(enableResume)
+				id := client.Expect(`id='([^']+)'`)
 				s := f.router.session(client.full)
 				wantAfter := func(wait time.Duration, want bool) {
 					t.Helper()
@@ -40,8 +40,8 @@ func TestLostConnectionIsAway(t *testing.T) {
 				wantAfter(10*time.Second, c.want)
 
 				back := f.returning("alice")
-				back.send(resumeElement(id, 0))
-				back.expect(`<resumed `)
+				back.Send(resumeElement(id, 0))
+				back.Expect(`<resumed `)
 				wantAfter(2*time.Second, false)
 			})
 		})
@@ -64,8 +64,8 @@ func TestSilentConnectionIsAway(t *testing.T) {
 			loopback.Simulate(t, func(t *testing.T) {
 				f := start(t, c.settings...)
 				client := f.online("alice", "desk")
-				client.send(c.state + enableResume)
-				client.expect(`id='([^']+)'`)
+				client.Send(c.state + enableResume)
+				client.Expect(`id='([^']+)'`)
 				s := f.router.session(client.full)
 
 				time.Sleep(c.from)

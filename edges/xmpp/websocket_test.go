@@ -16,6 +16,7 @@ import (
 
 	"muster/edges"
 	"muster/internal/testutil/loopback"
+	"muster/internal/testutil/xmpptest"
 	"muster/router/stanza"
 )
 
@@ -92,7 +93,7 @@ func (f *fixture) dialWeb(address string) *webClient {
 	return c
 }
 
-func (c *webClient) send(message string) {
+func (c *webClient) Send(message string) {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testPatience)
 	defer cancel()
@@ -103,7 +104,7 @@ func (c *webClient) send(message string) {
 
 // expect reads one message, which must match as a whole, and returns the pattern's first group. The server's questions whether the
 // client is there are skipped, but where the pattern has a ping.
-func (c *webClient) expect(pattern string) string {
+func (c *webClient) Expect(pattern string) string {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testPatience)
 	defer cancel()
@@ -122,7 +123,7 @@ func (c *webClient) expect(pattern string) string {
 }
 
 // closed waits for the end of the WebSocket and returns its status.
-func (c *webClient) closed() websocket.StatusCode {
+func (c *webClient) Closed() websocket.StatusCode {
 	c.tb.Helper()
 	ctx, cancel := context.WithTimeout(context.Background(), testPatience)
 	defer cancel()
@@ -142,20 +143,20 @@ const (
 
 func (c *webClient) open() {
 	c.tb.Helper()
-	c.send(webOpen)
-	c.expect(webOpened)
-	c.expect(webFeatures)
+	c.Send(webOpen)
+	c.Expect(webOpened)
+	c.Expect(webFeatures)
 }
 
 // login logs alice or another in, and binds.
 func (c *webClient) login(user, resource string) {
 	c.tb.Helper()
 	c.open()
-	c.send(plainLogin(user, testPassword))
-	c.expect(`<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>`)
+	c.Send(xmpptest.Plain(user, testPassword))
+	c.Expect(`<success xmlns='urn:ietf:params:xml:ns:xmpp-sasl'/>`)
 	c.open()
-	c.send(`<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>` + resource + `</resource></bind></iq>`)
-	c.expect(`<iq xmlns="jabber:client" type="result" id="b"><bind .*<jid>` + user + `@example.com/` + resource + `</jid></bind></iq>`)
+	c.Send(`<iq xmlns='jabber:client' type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>` + resource + `</resource></bind></iq>`)
+	c.Expect(`<iq xmlns="jabber:client" type="result" id="b"><bind .*<jid>` + user + `@example.com/` + resource + `</jid></bind></iq>`)
 }
 
 // A client over WebSocket talks with one over TCP, its connection is parked between messages, and it ends its stream as RFC 7395 says.
@@ -166,19 +167,19 @@ func TestWebSocket(t *testing.T) {
 	alice.login("alice", "page")
 	for i := range 2 {
 		f.until("the connection is parked", func() bool { return f.parked(2) })
-		bob.send(fmt.Sprintf(`<message to='alice@example.com/page' id='%d'><body>a &lt; b</body></message><presence to='alice@example.com/page'/>`, i))
-		alice.expect(fmt.Sprintf(`<message xmlns="jabber:client" from="bob@example.com/desk" to="alice@example.com/page" id="%d"><body>a &lt; b</body></message>`, i))
-		alice.expect(`<presence xmlns="jabber:client" from="bob@example.com/desk" to="alice@example.com/page"/>`)
+		bob.Send(fmt.Sprintf(`<message to='alice@example.com/page' id='%d'><body>a &lt; b</body></message><presence to='alice@example.com/page'/>`, i))
+		alice.Expect(fmt.Sprintf(`<message xmlns="jabber:client" from="bob@example.com/desk" to="alice@example.com/page" id="%d"><body>a &lt; b</body></message>`, i))
+		alice.Expect(`<presence xmlns="jabber:client" from="bob@example.com/desk" to="alice@example.com/page"/>`)
 	}
-	alice.send(`<message xmlns="jabber:client" to='bob@example.com/desk'><body>` + strings.Repeat("ä", 40_000) + `</body></message>`)
-	if got := bob.expect(`<body>(ä+)</body></message>`); len(got) != 80_000 {
+	alice.Send(`<message xmlns="jabber:client" to='bob@example.com/desk'><body>` + strings.Repeat("ä", 40_000) + `</body></message>`)
+	if got := bob.Expect(`<body>(ä+)</body></message>`); len(got) != 80_000 {
 		t.Errorf("%d bytes of 80,000 arrived", len(got))
 	}
 	if got := f.srv.Figures().WebSockets; got != 1 {
 		t.Errorf("%d WebSockets", got)
 	}
-	alice.send(webClose)
-	alice.expect(webClose)
+	alice.Send(webClose)
+	alice.Expect(webClose)
 	if err := alice.conn.Close(websocket.StatusNormalClosure, ""); err != nil {
 		t.Errorf("the WebSocket did not end in order: %v", err)
 	}
@@ -227,9 +228,9 @@ func TestWebSocketMistakes(t *testing.T) {
 			if err := alice.conn.Write(context.Background(), kind, []byte(c.message)); err != nil {
 				t.Fatal(err)
 			}
-			alice.expect(`<stream:error xmlns:stream="http://etherx.jabber.org/streams"><` + string(c.want) + ` .*</stream:error>`)
-			alice.expect(webClose)
-			if got := alice.closed(); got != c.status {
+			alice.Expect(`<stream:error xmlns:stream="http://etherx.jabber.org/streams"><` + string(c.want) + ` .*</stream:error>`)
+			alice.Expect(webClose)
+			if got := alice.Closed(); got != c.status {
 				t.Errorf("the WebSocket ended with %d", got)
 			}
 		})
@@ -246,10 +247,10 @@ func TestWebSocketOpening(t *testing.T) {
 		`<message xmlns='jabber:client' to='bob@example.com'><body>before all else</body></message>`: stanza.StreamNotAuthorized,
 	} {
 		c := f.dialWeb(address)
-		c.send(message)
-		c.expect(webOpened)
-		c.expect(`<stream:error xmlns:stream="http://etherx.jabber.org/streams"><` + string(want) + ` .*</stream:error>`)
-		c.expect(webClose)
+		c.Send(message)
+		c.Expect(webOpened)
+		c.Expect(`<stream:error xmlns:stream="http://etherx.jabber.org/streams"><` + string(want) + ` .*</stream:error>`)
+		c.Expect(webClose)
 	}
 }
 
@@ -259,21 +260,21 @@ func TestWebSocketResumes(t *testing.T) {
 	address := f.web()
 	alice, bob := f.dialWeb(address), f.online("bob", "desk")
 	alice.login("alice", "page")
-	alice.send(`<enable xmlns='urn:xmpp:sm:3' resume='true'/>`)
-	id := alice.expect(`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='([^']+)' max='300'/>`)
+	alice.Send(`<enable xmlns='urn:xmpp:sm:3' resume='true'/>`)
+	id := alice.Expect(`<enabled xmlns='urn:xmpp:sm:3' resume='true' id='([^']+)' max='300'/>`)
 	if err := alice.conn.Close(websocket.StatusGoingAway, ""); err != nil {
 		t.Errorf("the server did not answer the end: %v", err)
 	}
 	f.until("the session waits", func() bool { return f.srv.Figures().Hibernated == 1 })
-	bob.send(`<message to='alice@example.com/page'><body>meanwhile</body></message>`)
+	bob.Send(`<message to='alice@example.com/page'><body>meanwhile</body></message>`)
 	again := f.dialWeb(address)
 	again.open()
-	again.send(plainLogin("alice", testPassword))
-	again.expect(`<success .*/>`)
+	again.Send(xmpptest.Plain("alice", testPassword))
+	again.Expect(`<success .*/>`)
 	again.open()
-	again.send(`<resume xmlns='urn:xmpp:sm:3' h='0' previd='` + id + `'/>`)
-	again.expect(`<resumed xmlns='urn:xmpp:sm:3' .*/>`)
-	again.expect(`<message xmlns="jabber:client" .*<body>meanwhile</body></message>`)
+	again.Send(`<resume xmlns='urn:xmpp:sm:3' h='0' previd='` + id + `'/>`)
+	again.Expect(`<resumed xmlns='urn:xmpp:sm:3' .*/>`)
+	again.Expect(`<message xmlns="jabber:client" .*<body>meanwhile</body></message>`)
 }
 
 // (S31) Who may not connect is told why, before there is a WebSocket.
@@ -385,7 +386,7 @@ func TestWebSocketIdle(t *testing.T) {
 		f := start(t, "c2s.idle_timeout", "1s", "c2s.probe_timeout", "100ms")
 		alice := f.dialWeb(f.web())
 		alice.login("alice", "page")
-		alice.expect(`<iq xmlns="jabber:client" .*<ping .*</iq>|<iq xmlns="jabber:client" .*<ping .*/></iq>`)
+		alice.Expect(`<iq xmlns="jabber:client" .*<ping .*</iq>|<iq xmlns="jabber:client" .*<ping .*/></iq>`)
 		f.until("the connection is given up", func() bool { return f.srv.Figures().Connections == 0 })
 	})
 }

@@ -27,7 +27,7 @@ func testInactiveAccountRefusesMessages(t *testing.T) {
 	c := l.session("desk")
 	defer c.Close()
 	send := func(pattern string) string {
-		return c.exchange("<message type='chat' to='"+name+"'><body>Hello</body></message><iq type='get' id='p' to='x.test'><ping xmlns='urn:xmpp:ping'/></iq>", pattern)
+		return c.Exchange("<message type='chat' to='"+name+"'><body>Hello</body></message><iq type='get' id='p' to='x.test'><ping xmlns='urn:xmpp:ping'/></iq>", pattern)
 	}
 	found := func() bool {
 		return strings.Contains(c.iq("type='set' to='search.x.test'", "<query xmlns='jabber:iq:search'><last>Lang</last></query>"), name)
@@ -145,8 +145,8 @@ func testSuccessorCannotUseResumptionID(t *testing.T) {
 	l := newLab(t, "local")
 	l.createWithEmail("max@x.test", "")
 	old := l.sessionOf("max", "desk")
-	id := old.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", `<enabled[^>]* id=['"](.*?)['"]`)
-	old.exchange("<presence/><r xmlns='urn:xmpp:sm:3'/>", "<a ")
+	id := old.Exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", `<enabled[^>]* id=['"](.*?)['"]`)
+	old.Exchange("<presence/><r xmlns='urn:xmpp:sm:3'/>", "<a ")
 	l.commit(user.EraseEntry("max@x.test"))
 	l.createWithEmail("max@x.test", "")
 	_ = old.Close()
@@ -154,8 +154,8 @@ func testSuccessorCannotUseResumptionID(t *testing.T) {
 	l.restart(l.o.Config)
 	c := l.streamOf("max")
 	defer c.Close()
-	c.exchange(sasl2("PLAIN", "\x00max\x00"+labPassword, ""), "</success>")
-	if got := c.exchange("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+id+"'/>", "<resumed|<failed"); got != "<failed" {
+	c.Exchange(sasl2("PLAIN", "\x00max\x00"+labPassword, ""), "</success>")
+	if got := c.Exchange("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+id+"'/>", "<resumed|<failed"); got != "<failed" {
 		t.Errorf("the next holder of the JID gets %s", got)
 	}
 }

@@ -16,8 +16,8 @@ func testTraceNamesLostConnection(t *testing.T) {
 	}
 
 	c := l.session("laptop")
-	c.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled")
-	c.exchange("<presence/>", "<presence")
+	c.Exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled")
+	c.Exchange("<presence/>", "<presence")
 	if traced("lost its connection") {
 		t.Error("a connected client is reported as lost")
 	}

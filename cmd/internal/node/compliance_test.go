@@ -24,7 +24,7 @@ func testLegalHoldCoversFiles(t *testing.T) {
 	l.set("compliance.enabled", "true")
 	sent, unrelated := l.upload("deal.txt", "the deal"), l.upload("lunch.txt", "soup")
 	c := l.session("sender")
-	c.exchange("<message type='chat' to='hal@x.test'><body>https://x.test"+sent+"</body></message>", "")
+	c.Exchange("<message type='chat' to='hal@x.test'><body>https://x.test"+sent+"</body></message>", "")
 	c.pings()
 	if !l.serves(sent, "the deal")() {
 		t.Fatal("the file is not served")

@@ -25,9 +25,9 @@ func newWalledRoom(t *testing.T, authors ...string) *lab {
 
 	for _, name := range authors {
 		c := l.sessionOf(name, "desk")
-		c.exchange("<presence to='"+labRoom+"/"+name+"'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
-		c.exchange("<message type='groupchat' to='"+labRoom+"'><body>by "+name+"</body></message>", "by "+name)
-		c.exchange("<presence type='unavailable' to='"+labRoom+"/"+name+"'/>", "unavailable")
+		c.Exchange("<presence to='"+labRoom+"/"+name+"'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
+		c.Exchange("<message type='groupchat' to='"+labRoom+"'><body>by "+name+"</body></message>", "by "+name)
+		c.Exchange("<presence type='unavailable' to='"+labRoom+"/"+name+"'/>", "unavailable")
 	}
 	return l
 }

@@ -30,7 +30,7 @@ func (d *labDevice) authenticate(mechanism, response, more string) string {
 func (l *lab) newDevice(number int) *labDevice {
 	d := &labDevice{labConn: l.stream(), number: number}
 	wishes := "<request-token xmlns='urn:xmpp:fast:0' mechanism='" + tokenMechanism + "'/><bind xmlns='urn:xmpp:bind:0'><tag>app</tag></bind>"
-	success := d.exchange(d.authenticate("PLAIN", "\x00lea\x00"+labPassword, wishes), "<success.*</stream:features>")
+	success := d.Exchange(d.authenticate("PLAIN", "\x00lea\x00"+labPassword, wishes), "<success.*</stream:features>")
 	d.id, d.token = submatch(`lea@x.test/app/(.*?)<`, success), submatch(` token=['"](.*?)['"]`, success)
 
 	d.iq("type='set'", "<enable xmlns='urn:xmpp:push:0' jid='bot.x.test' node='"+d.id+"'/>")
@@ -44,11 +44,11 @@ func (d *labDevice) tokenLogin(more string) string {
 }
 
 func (d *labDevice) tokenWorks() bool {
-	return d.l.stream().exchange(d.tokenLogin(""), "<(success|failure)") == "success"
+	return d.l.stream().Exchange(d.tokenLogin(""), "<(success|failure)") == "success"
 }
 
 func (c *labConn) logins() string {
-	return c.exchange("<iq type='get' id='l'><list xmlns='urn:xmpp:cam:0'/></iq>", "<clients.*</iq>")
+	return c.Exchange("<iq type='get' id='l'><list xmlns='urn:xmpp:cam:0'/></iq>", "<clients.*</iq>")
 }
 
 func (c *labConn) revoke(id string) string {
@@ -103,7 +103,7 @@ func TestEndingAPasswordLoginAsksForANewPassword(t *testing.T) {
 		l := newLab(t, "")
 		own, desk := l.newDevice(1), l.session("desk")
 		wantText(t, own.revoke("desk"), "password-reset-required")
-		wantText(t, desk.exchange("", "<stream:error.*</stream:error>"), "from another device")
+		wantText(t, desk.Exchange("", "<stream:error.*</stream:error>"), "from another device")
 	})
 }
 
@@ -154,13 +154,13 @@ func TestResumedDeviceIsListedOnce(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		l := newLab(t, "")
 		phone := l.newDevice(1)
-		session := phone.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", `<enabled[^>]* id=['"](.*?)['"]`)
+		session := phone.Exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", `<enabled[^>]* id=['"](.*?)['"]`)
 		time.Sleep(5 * time.Second) // for the session's record
 		nodetest.Stop(t, l.Node)
 		l.restart(l.o.Config)
 
 		resumed := l.stream()
-		resumed.exchange(phone.tokenLogin("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+session+"'/>"), "<resumed")
+		resumed.Exchange(phone.tokenLogin("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+session+"'/>"), "<resumed")
 
 		if list := resumed.logins(); strings.Count(list, "<client ") != 1 || !strings.Contains(list, phone.id) {
 			t.Errorf("want only %s in %s", phone.id, list)

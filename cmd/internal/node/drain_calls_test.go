@@ -19,7 +19,7 @@ func TestDrainWaitsForCalls(t *testing.T) {
 		message := func(name, inner string) string {
 			return "<message type='chat' to='8500@softphone.x.test'><" + name + " xmlns='urn:xmpp:jingle-message:0' id='c'>" + inner + "</" + name + "></message>"
 		}
-		c.exchange(message("propose", "<description xmlns='urn:xmpp:jingle:apps:rtp:1' media='audio'/>"), "<proceed")
+		c.Exchange(message("propose", "<description xmlns='urn:xmpp:jingle:apps:rtp:1' media='audio'/>"), "<proceed")
 		drain := func(limit time.Duration) time.Duration {
 			ctx, cancel := context.WithTimeout(t.Context(), limit)
 			defer cancel()
@@ -30,7 +30,7 @@ func TestDrainWaitsForCalls(t *testing.T) {
 		if took := drain(5 * time.Second); took != 5*time.Second || l.nodeState().Calls != 1 {
 			t.Errorf("the drain took %v with %d calls, want its limit and one call", took, l.nodeState().Calls)
 		}
-		time.AfterFunc(3*time.Second, func() { c.try(message("retract", ""), "") })
+		time.AfterFunc(3*time.Second, func() { c.Try(message("retract", ""), "") })
 		if took := drain(time.Minute); took != 3*time.Second {
 			t.Errorf("the drain took %v, want it to end with the call", took)
 		}

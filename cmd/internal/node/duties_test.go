@@ -47,14 +47,14 @@ func testDutyOnSIPLamps(t *testing.T) {
 	presence, lamp := watcher("presence"), watcher("dialog")
 	shows := func(want string) {
 		for body := ""; !strings.Contains(body, want); {
-			headers := presence.exchange("", "NOTIFY sip:.*?\r\n(.*?CSeq:.*?\r\n)")
-			body = presence.exchange("SIP/2.0 200 OK\r\n"+headers+"Content-Length: 0\r\n\r\n", "\r\n\r\n(.*?</presence>)")
+			headers := presence.Exchange("", "NOTIFY sip:.*?\r\n(.*?CSeq:.*?\r\n)")
+			body = presence.Exchange("SIP/2.0 200 OK\r\n"+headers+"Content-Length: 0\r\n\r\n", "\r\n\r\n(.*?</presence>)")
 		}
 	}
 	shows("<basic>closed</basic>")
 	lamp.awaitNotify("dialog-info")
 
-	l.sessionOf("bob", "pc").exchange("<presence/>", "<presence")
+	l.sessionOf("bob", "pc").Exchange("<presence/>", "<presence")
 	l.putOnDuty("")
 	shows("<basic>open</basic>")
 
@@ -91,7 +91,7 @@ func testDutyInPresenceAPIs(t *testing.T) {
 	}
 	shows("UNAVAILABLE", "offline", "Nobody is on duty")
 
-	l.sessionOf("bob", "pc").exchange("<presence/>", "<presence")
+	l.sessionOf("bob", "pc").Exchange("<presence/>", "<presence")
 	l.putOnDuty("8h")
 	shows("AVAILABLE", "Available: bob (until ")
 

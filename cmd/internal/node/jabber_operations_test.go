@@ -18,9 +18,9 @@ func testJabberPrivacy(t *testing.T) {
 	l.enable("jabber.enabled")
 	l.set("presence.auto_approve", "true")
 	lea, bob := l.jabberKey("lea", ""), l.jabberKey("bob", "")
-	l.session("desk").exchange("<presence/>", "<presence")
+	l.session("desk").Exchange("<presence/>", "<presence")
 	watcher := l.sessionOf("bob", "desk")
-	watcher.exchange("<presence/><presence type='subscribe' to='lea@x.test'/>", "lea@x.test/desk[^>]*>")
+	watcher.Exchange("<presence/><presence type='subscribe' to='lea@x.test'/>", "lea@x.test/desk[^>]*>")
 
 	acl := func(verb, rule, watcher string) string {
 		return fmt.Sprintf(`<%s-acl><rule name="%s"><watcher>%s</watcher></rule></%[1]s-acl>`, verb, rule, watcher)
@@ -55,7 +55,7 @@ func testJabberPrivacy(t *testing.T) {
 	} {
 		l.contains(c.request, l.epas(lea, c.request), c.want)
 		for shown != c.visible {
-			shown = !strings.Contains(watcher.exchange("", "<presence[^>]*lea@x.test/desk[^>]*>"), "unavailable")
+			shown = !strings.Contains(watcher.Exchange("", "<presence[^>]*lea@x.test/desk[^>]*>"), "unavailable")
 		}
 		l.await("wrong login information after "+c.request, func() bool { return listed() == c.visible })
 	}
@@ -179,7 +179,7 @@ func testJabberRefusedChanges(t *testing.T) {
 	const list = `<list name='l'><item type='group' value='Boss' action='deny' order='1'><presence-out/></item>` +
 		`<item type='subscription' value='both' action='allow' order='2'/></list>`
 	for _, change := range []string{list, "<default name='l'/>"} {
-		c.exchange("<iq type='set' id='p'><query xmlns='jabber:iq:privacy'>"+change+"</query></iq>", "type=.result.")
+		c.Exchange("<iq type='set' id='p'><query xmlns='jabber:iq:privacy'>"+change+"</query></iq>", "type=.result.")
 	}
 
 	stored := func() string { return l.epas(key, "<get-contact-info/>") + l.epas(key, "<get-privacy-policy/>") }
@@ -195,7 +195,7 @@ func testJabberRefusedChanges(t *testing.T) {
 	}
 	l.contains("a group without a rule", l.epas(key, `<modify-group><group old-name="Team" new-name="Other"/></modify-group>`), statusOK)
 
-	c.exchange("<iq type='set' id='r'><query xmlns='jabber:iq:roster'><item jid='x.test'/></query></iq>", "id=.r.[ /]")
+	c.Exchange("<iq type='set' id='r'><query xmlns='jabber:iq:roster'><item jid='x.test'/></query></iq>", "id=.r.[ /]")
 	before = stored()
 	l.contains("an existing contact", l.epas(key, epasContact("add", "New", "@x.test")), statusFailed)
 	l.contains("an existing contact", stored(), before)

@@ -13,6 +13,7 @@ import (
 	"muster/feature/clients/jabber"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/testutil/xmpptest"
 )
 
 const (
@@ -45,16 +46,16 @@ func (l *lab) jabberProfile() string {
 
 // classicBearer authenticates as in RFC 6120, on a stream that names no user. The connection is nil after a failure.
 func (l *lab) classicBearer(authzid, token string) *labConn {
-	header := streamHeader("client", "to='x.test'")
+	header := xmpptest.Header("client", "to='x.test'")
 	c := l.dial(l.o.Config.ClientTLSListen, 1, true)
-	c.exchange(header, "OAUTHBEARER.*</stream:features>")
+	c.Exchange(header, "OAUTHBEARER.*</stream:features>")
 
 	message := base64.StdEncoding.EncodeToString([]byte("n," + authzid + ",\x01auth=Bearer " + token + "\x01\x01"))
-	if c.exchange("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='OAUTHBEARER'>"+message+"</auth>", "<(success|challenge|failure)") != "success" {
+	if c.Exchange("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='OAUTHBEARER'>"+message+"</auth>", "<(success|challenge|failure)") != "success" {
 		return nil
 	}
 
-	c.exchange(header, "</stream:features>")
+	c.Exchange(header, "</stream:features>")
 	return c
 }
 
@@ -170,7 +171,7 @@ func testJabberTokenRevocation(t *testing.T) {
 		token := l.cm.IssueToken("lea", time.Hour)
 		session := l.bearerSession(token)
 		revoke()
-		session.exchange("", "<stream:error")
+		session.Exchange("", "<stream:error")
 
 		l.contains(what, l.tokenLogin("lea", token), tokenRefused)
 		time.Sleep(31 * time.Second) // CUCM would be asked again
@@ -193,22 +194,22 @@ func testJabberTokenResumption(t *testing.T) {
 	token, second := l.cm.IssueToken("lea", 35*time.Second), l.cm.IssueToken("lea", 35*time.Second)
 	l.tokenLogin("lea", second)
 	c := l.classicBearer("a=lea", token)
-	c.exchange(bindJabber+"<presence/>", "<presence")
-	id := submatch(` id='(.*?)'`, c.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled.*?>"))
+	c.Exchange(bindJabber+"<presence/>", "<presence")
+	id := submatch(` id='(.*?)'`, c.Exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled.*?>"))
 
 	before := l.cm.Requests("uds")
 	for range 10 {
 		time.Sleep(4 * time.Second)
-		l.classicBearer("", token).exchange("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+id+"'/>", "<resumed")
+		l.classicBearer("", token).Exchange("<resume xmlns='urn:xmpp:sm:3' h='0' previd='"+id+"'/>", "<resumed")
 	}
 	if n := l.cm.Requests("uds") - before; n != 0 {
 		t.Errorf("resumptions cost %d requests to UDS", n)
 	}
 
 	// Both tokens have expired. They get no new session, whichever way the client asks for one.
-	l.contains("bind", l.classicBearer("", token).exchange(bindJabber, "</jid>|<stream:error.*</stream:error>"), "not-authorized")
+	l.contains("bind", l.classicBearer("", token).Exchange(bindJabber, "</jid>|<stream:error.*</stream:error>"), "not-authorized")
 	inline := "<resume xmlns='urn:xmpp:sm:3' h='0' previd='unknown'/><bind xmlns='urn:xmpp:bind:0'/>"
-	l.contains("Bind 2", l.stream().exchange(sasl2("OAUTHBEARER", bearer(second), inline), "<success|<stream:error.*</stream:error>"), "not-authorized")
+	l.contains("Bind 2", l.stream().Exchange(sasl2("OAUTHBEARER", bearer(second), inline), "<success|<stream:error.*</stream:error>"), "not-authorized")
 	l.contains("SOAP", l.tokenLogin("lea", token), tokenRefused)
 	if l.classicBearer("", token) != nil {
 		t.Error("SASL accepts a token that CUCM has rejected")
@@ -222,11 +223,11 @@ func TestJabberTokenResumptionIsGuarded(t *testing.T) {
 func testJabberTokenResumptionIsGuarded(t *testing.T) {
 	l := newTokenLab(t)
 	token := l.cm.IssueToken("lea", time.Hour)
-	l.classicBearer("a=lea", token).exchange(bindJabber+"<presence/>", "<presence")
+	l.classicBearer("a=lea", token).Exchange(bindJabber+"<presence/>", "<presence")
 
 	time.Sleep(2 * time.Second)
 	before := fmt.Sprint(l.logins.Of("lea@x.test"))
-	l.classicBearer("", token).exchange("</stream:stream>", "</stream:stream>")
+	l.classicBearer("", token).Exchange("</stream:stream>", "</stream:stream>")
 	l.await("a login without a session is not recorded", func() bool { return fmt.Sprint(l.logins.Of("lea@x.test")) != before })
 
 	for i := range 5 {

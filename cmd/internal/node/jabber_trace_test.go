@@ -33,17 +33,17 @@ func testJabberTrace(t *testing.T) {
 	l.contains("user page", page("users/lea@x.test"), "Stopped at: one-time password", "XMPP login followed")
 
 	c := l.stream()
-	c.exchange(sasl2("WEBEX-TOKEN", "private", ""), "</failure>")
+	c.Exchange(sasl2("WEBEX-TOKEN", "private", ""), "</failure>")
 	reached("XMPP authentication", "this mechanism is not offered")
-	c.exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea\x00token="+password, ""), "</stream:features>")
+	c.Exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea\x00token="+password, ""), "</stream:features>")
 	reached("XMPP authentication", "the client did not bind")
-	c.exchange(bindJabber, "</jid>")
+	c.Exchange(bindJabber, "</jid>")
 	l.epas(key, "<get-system-config/>")
 	reached("XMPP session", `"`)
 
 	c.pings()
-	c.exchange("<iq type='get' id='1'><query xmlns='urn:example:missing'>private</query></iq>", "service-unavailable")
-	l.sessionOf("bob", "desk").exchange("<iq type='get' id='1'><query xmlns='urn:example:other-client'/></iq>", "service-unavailable")
+	c.Exchange("<iq type='get' id='1'><query xmlns='urn:example:missing'>private</query></iq>", "service-unavailable")
+	l.sessionOf("bob", "desk").Exchange("<iq type='get' id='1'><query xmlns='urn:example:other-client'/></iq>", "service-unavailable")
 	l.epas(key, "<get-licenses>private</get-licenses>")
 
 	status := func() string { return l.admin("POST", "/operations/jabber.status", "{}") }

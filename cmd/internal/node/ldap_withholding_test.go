@@ -305,7 +305,7 @@ func testRestoreOfRecreatedLDAPUser(t *testing.T) {
 	b := newBank(t)
 	sender := b.sessionOf("bob", "desk")
 	write := func(name string) {
-		sender.exchange("<message type='chat' to='"+name+"@x.test'><body>for "+name+"</body></message>", "")
+		sender.Exchange("<message type='chat' to='"+name+"@x.test'><body>for "+name+"</body></message>", "")
 		time.Sleep(time.Second)
 	}
 
@@ -318,7 +318,7 @@ func testRestoreOfRecreatedLDAPUser(t *testing.T) {
 	})
 
 	b.check(b.call("user.restore", map[string]any{"user": "theo"}))
-	b.sessionOf("theo", "desk").exchange("<presence/>", "for theo")
+	b.sessionOf("theo", "desk").Exchange("<presence/>", "for theo")
 	if b.account("theo").ID() != original || !b.walled("theo") {
 		t.Errorf("restored: %+v, behind the wall: %v", b.account("theo"), b.walled("theo"))
 	}

@@ -40,7 +40,7 @@ func (l *lab) changeToDirectoryURI() {
 func (l *lab) loginAs(name, mechanism, response string) string {
 	c := l.streamOf(jid.Escape(name))
 	defer c.Close()
-	return c.exchange(sasl2(mechanism, response, ""), "<success.*?</success>|<challenge|<failure.*?</failure>|<stream:error>.*?</stream:error>")
+	return c.Exchange(sasl2(mechanism, response, ""), "<success.*?</success>|<challenge|<failure.*?</failure>|<stream:error>.*?</stream:error>")
 }
 
 // chatAs returns the web chat's session after a SAML login, or the redirect.
@@ -113,7 +113,7 @@ func testNames(t *testing.T) {
 		{"search", account, account, func(l *lab, name string) string {
 			c := l.sessionOf(asker[l], "search")
 			defer c.Close()
-			return c.exchange("<iq type='set' id='s' to='search.x.test'><query xmlns='jabber:iq:search'><nick>"+html.EscapeString(name)+"</nick></query></iq>", "jabber:iq:search.*?</iq>")
+			return c.Exchange("<iq type='set' id='s' to='search.x.test'><query xmlns='jabber:iq:search'><nick>"+html.EscapeString(name)+"</nick></query></iq>", "jabber:iq:search.*?</iq>")
 		}},
 	}
 	for _, addressing := range []string{user.SchemeUserID, user.SchemeDirectoryURI} {

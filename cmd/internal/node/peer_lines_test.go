@@ -12,8 +12,8 @@ import (
 // awaitNotify acknowledges NOTIFY requests until a body contains want, and returns that body.
 func (p *sipPeer) awaitNotify(want string) string {
 	for {
-		headers := p.exchange("", "NOTIFY sip:.*?\r\n(.*?CSeq:.*?\r\n)")
-		body := p.exchange("SIP/2.0 200 OK\r\n"+headers+"Content-Length: 0\r\n\r\n", "\r\n\r\n(.*?</dialog-info>)")
+		headers := p.Exchange("", "NOTIFY sip:.*?\r\n(.*?CSeq:.*?\r\n)")
+		body := p.Exchange("SIP/2.0 200 OK\r\n"+headers+"Content-Length: 0\r\n\r\n", "\r\n\r\n(.*?</dialog-info>)")
 		if strings.Contains(body, want) {
 			return body
 		}

@@ -35,14 +35,14 @@ func hmacOf(key []byte, text string) []byte {
 
 func (l *lab) plainLogin(name, password string) string {
 	response := base64.StdEncoding.EncodeToString([]byte("\x00" + name + "\x00" + password))
-	return l.streamOf(jid.Escape(name)).exchange("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>"+response+"</auth>", loginOutcome)
+	return l.streamOf(jid.Escape(name)).Exchange("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='PLAIN'>"+response+"</auth>", loginOutcome)
 }
 
 // scramLogin logs in with SCRAM-SHA-256-PLUS over SASL2.
 func (l *lab) scramLogin(name, password string) (outcome, salt string) {
 	const header = "p=tls-exporter,,"
 	b64, c, first := base64.StdEncoding, l.streamOf(jid.Escape(name)), "n="+name+",r=nonce"
-	outcome = c.exchange(sasl2("SCRAM-SHA-256-PLUS", header+first, ""), "<challenge.*</challenge>|"+loginOutcome)
+	outcome = c.Exchange(sasl2("SCRAM-SHA-256-PLUS", header+first, ""), "<challenge.*</challenge>|"+loginOutcome)
 	decoded, _ := b64.DecodeString(submatch(">(.*)</challenge>", outcome))
 	challenge := string(decoded)
 	if challenge == "" {
@@ -60,7 +60,7 @@ func (l *lab) scramLogin(name, password string) (outcome, salt string) {
 	stored := sha256.Sum256(proof)
 	final := "c=" + b64.EncodeToString(append([]byte(header), binding...)) + "," + submatch("^(r=.*?),", challenge)
 	subtle.XORBytes(proof, proof, hmacOf(stored[:], first+","+challenge+","+final))
-	return c.exchange("<response xmlns='urn:xmpp:sasl:2'>"+b64.EncodeToString([]byte(final+",p="+b64.EncodeToString(proof)))+"</response>", loginOutcome), salt
+	return c.Exchange("<response xmlns='urn:xmpp:sasl:2'>"+b64.EncodeToString([]byte(final+",p="+b64.EncodeToString(proof)))+"</response>", loginOutcome), salt
 }
 
 // webChatLogin returns the response to a login over WebSocket from the node's own page.
@@ -104,15 +104,15 @@ func testLoginAtPeer(t *testing.T) {
 	front.expect("WebSocket", front.webChatLogin("PLAIN", "\x00lea\x00"+labPassword), `see-other-uri="wss://`+home.HTTPS()+`/xmpp-websocket"`)
 
 	const fast = "HT-SHA-256-NONE"
-	token := home.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, "<request-token xmlns='urn:xmpp:fast:0' mechanism='"+fast+"'/>"), ` token=['"](.*?)['"]`)
-	front.expect("FAST", front.stream().exchange(sasl2(fast, "lea\x00"+string(hmacOf([]byte(token), "Initiator")), "<fast xmlns='urn:xmpp:fast:0'/>"), loginOutcome), redirect)
+	token := home.stream().Exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, "<request-token xmlns='urn:xmpp:fast:0' mechanism='"+fast+"'/>"), ` token=['"](.*?)['"]`)
+	front.expect("FAST", front.stream().Exchange(sasl2(fast, "lea\x00"+string(hmacOf([]byte(token), "Initiator")), "<fast xmlns='urn:xmpp:fast:0'/>"), loginOutcome), redirect)
 
 	front.enable("jabber.enabled")
 	home.enable("jabber.enabled")
 	res := front.https("POST", "/EPASSoap/service/v80", `<Envelope xmlns="http://www.w3.org/2003/05/soap-envelope"><Body>`+epasLogin("lea", labPassword, `xmlns="urn:cisco:epas:soap"`)+`</Body></Envelope>`)
 	front.expect("Jabber", fmt.Sprint(res.StatusCode, " ", res.Header.Get("Location")), "307 https://"+home.HTTPS()+"/EPASSoap/service/v80")
 	oneTime := submatch("<password>(.*?)<", home.epas(home.jabberKey("lea", `force="true"`), "<get-onetime-password/>"))
-	front.expect("one-time password", front.stream().exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea@x.test\x00token="+oneTime, ""), loginOutcome), redirect)
+	front.expect("one-time password", front.stream().Exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea@x.test\x00token="+oneTime, ""), loginOutcome), redirect)
 	home.expect("one-time password after the redirect", home.oneTimeLogin("lea", oneTime), "success")
 
 	front.enable("pws.enabled")
@@ -133,7 +133,7 @@ func testLoginAtPeer(t *testing.T) {
 
 	idp := front.newIdP().enable()
 	bearerLogin := func(token string) string {
-		return front.stream().exchange(sasl2("OAUTHBEARER", bearer(token), ""), "<challenge|"+loginOutcome)
+		return front.stream().Exchange(sasl2("OAUTHBEARER", bearer(token), ""), "<challenge|"+loginOutcome)
 	}
 	front.expect("OAUTHBEARER", bearerLogin(idp.freshToken()), redirect)
 	front.expect("token for another audience", bearerLogin(idp.token(idp.key.Load(), map[string]any{"aud": "other"})), "<challenge")

@@ -28,10 +28,10 @@ func (l *lab) seedAcknowledgement() {
 	defer bob.Close()
 	defer lea.Close()
 
-	bob.exchange("<presence to='"+labRoom+"/bob'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
-	id := bob.exchange("<message type='groupchat' id='rule' to='"+labRoom+"'><body>Wash your hands</body><request xmlns='urn:muster:acknowledge:0'/></message>",
+	bob.Exchange("<presence to='"+labRoom+"/bob'><x xmlns='http://jabber.org/protocol/muc'/></presence>", "<subject")
+	id := bob.Exchange("<message type='groupchat' id='rule' to='"+labRoom+"'><body>Wash your hands</body><request xmlns='urn:muster:acknowledge:0'/></message>",
 		`<request [^>]*id=.([^'"]+)`)
-	bob.exchange("<presence type='unavailable' to='"+labRoom+"/bob'/>", "unavailable")
+	bob.Exchange("<presence type='unavailable' to='"+labRoom+"/bob'/>", "unavailable")
 	lea.iq("type='set'", "<acknowledge xmlns='urn:muster:acknowledge:0' room='"+labRoom+"' id='"+id+"'/>")
 }
 

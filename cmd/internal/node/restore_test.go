@@ -45,6 +45,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/operation"
 	"muster/internal/storage/fileserver/fileservertest"
+	"muster/internal/testutil/xmpptest"
 	"muster/monitor"
 	"muster/replication/backup"
 	"muster/replication/pki"
@@ -521,7 +522,7 @@ func (l *lab) listenClosed() string {
 func (l *lab) fillClientData() {
 	c := l.session("filler")
 	defer c.Close()
-	c.exchange("<presence type='subscribed' to='bob@x.test'/><message type='chat' to='bob@x.test'><body>while you were away</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>", "")
+	c.Exchange("<presence type='subscribed' to='bob@x.test'/><message type='chat' to='bob@x.test'><body>while you were away</body><origin-id xmlns='urn:xmpp:sid:0' id='o1'/></message>", "")
 	for _, payload := range []string{
 		"<query xmlns='jabber:iq:roster'><item jid='bob@x.test' name='Robert'><group>Team</group></item></query>",
 		"<query xmlns='jabber:iq:roster'><item jid='old@x.test'/></query>",
@@ -566,19 +567,19 @@ func (l *lab) sftpServer(setting, dir string) string {
 func (l *lab) confirmsDialback() func() bool {
 	c := l.sessionOf("bob", "federating")
 	defer c.Close()
-	c.exchange("<iq type='get' id='v' to='peer.test'><ping xmlns='urn:xmpp:ping'/></iq>", "")
+	c.Exchange("<iq type='get' id='v' to='peer.test'><ping xmlns='urn:xmpp:ping'/></iq>", "")
 	raw := l.acceptAsPartner()
 	defer raw.Close()
-	out := &labConn{Conn: raw, l: l}
-	out.exchange(partnerHeader+"<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>", "<starttls.*?>")
-	out.exchange("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "")
+	out := l.conn(raw)
+	out.Exchange(partnerHeader+"<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>", "<starttls.*?>")
+	out.Exchange("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "")
 	out.Conn = tls.Server(raw, l.tls)
-	key := out.exchange(partnerHeader+"<stream:features/>", ">([0-9a-f]+)</db:result>")
+	key := out.Exchange(partnerHeader+"<stream:features/>", ">([0-9a-f]+)</db:result>")
 	return func() bool {
 		in := l.dial(l.o.Config.Addresses("server")["tls_listen"], 1, true)
 		defer in.Close()
-		in.exchange(partnerHeader, "</stream:features>")
-		return in.exchange("<db:verify from='peer.test' to='x.test' id='1'>"+key+"</db:verify>", `type=['"](\w+)`) == "valid"
+		in.Exchange(partnerHeader, "</stream:features>")
+		return in.Exchange("<db:verify from='peer.test' to='x.test' id='1'>"+key+"</db:verify>", `type=['"](\w+)`) == "valid"
 	}
 }
 
@@ -590,10 +591,10 @@ func (l *lab) pushes() func() bool {
 		gateway, bob := l.dial(l.o.Config.Addresses("component")["listen"], 1, false), l.sessionOf("bob", "sender")
 		defer gateway.Close()
 		defer bob.Close()
-		id := gateway.exchange(streamHeader("component:accept", "to='bot.x.test'"), ` id="(.*?)"`)
-		gateway.exchange(fmt.Sprintf("<handshake>%x</handshake>", sha1.Sum([]byte(id+secret))), "<handshake/>")
-		bob.exchange("<message type='chat' to='carol@x.test'><body>wake up</body></message>", "")
-		_, ok := gateway.try("", "device-7")
+		id := gateway.Exchange(xmpptest.Header("component:accept", "to='bot.x.test'"), ` id="(.*?)"`)
+		gateway.Exchange(fmt.Sprintf("<handshake>%x</handshake>", sha1.Sum([]byte(id+secret))), "<handshake/>")
+		bob.Exchange("<message type='chat' to='carol@x.test'><body>wake up</body></message>", "")
+		_, ok := gateway.Try("", "device-7")
 		return ok
 	}
 }
@@ -608,13 +609,13 @@ func (l *lab) nodeRoomService() string {
 func (l *lab) scramChallenge() string {
 	c := l.streamOf("ghost")
 	defer c.Close()
-	challenge, _ := base64.StdEncoding.DecodeString(c.exchange(sasl2("SCRAM-SHA-256", "n,,n=ghost,r=0123456789abcdef", ""), ">([^<>]*)</challenge>"))
+	challenge, _ := base64.StdEncoding.DecodeString(c.Exchange(sasl2("SCRAM-SHA-256", "n,,n=ghost,r=0123456789abcdef", ""), ">([^<>]*)</challenge>"))
 	return string(challenge)
 }
 
 // iq sends a request and returns everything up to the end of its answer.
 func (c *labConn) iq(attributes, payload string) string {
-	return c.exchange("<iq id='view' "+attributes+">"+payload+"</iq>", `(.*?<iq[^>]* id=['"]view['"][^>]*(?:/>|[^/]>.*?</iq>|>.*?</iq>))`)
+	return c.Exchange("<iq id='view' "+attributes+">"+payload+"</iq>", `(.*?<iq[^>]* id=['"]view['"][^>]*(?:/>|[^/]>.*?</iq>|>.*?</iq>))`)
 }
 
 func toJSON(v any) string {

@@ -6,6 +6,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	message "muster/feature/messaging/message/state"
+	"muster/internal/testutil/xmpptest"
 )
 
 // refuseClients has the node turn a client away every 20 seconds.
@@ -15,7 +16,7 @@ func (l *chatLab) refuseClients(d time.Duration) {
 
 	for end := time.Now().Add(d); time.Now().Before(end); time.Sleep(20 * time.Second) {
 		only := l.stream()
-		if _, ok := l.dial(l.o.Config.ClientTLSListen, 1, true).try(streamHeader("client", "to='x.test'"), "<"); ok {
+		if _, ok := l.dial(l.o.Config.ClientTLSListen, 1, true).Try(xmpptest.Header("client", "to='x.test'"), "<"); ok {
 			l.t.Fatal("the client was not refused")
 		}
 		only.Close()
@@ -34,11 +35,11 @@ func TestRefusedClientKeepsItsSession(t *testing.T) {
 	nodetest.Subtest(t, "and resumes", func(t *testing.T) {
 		l := disconnected(t)
 		l.refuseClients(160 * time.Second)
-		l.bob.exchange("<message type='chat' to='lea@x.test'><body>meanwhile</body></message>", "")
+		l.bob.Exchange("<message type='chat' to='lea@x.test'><body>meanwhile</body></message>", "")
 		l.after(time.Second, false)
 
 		l.expect("resumption", l.connect(), "<resumed")
-		l.lea.exchange("", "meanwhile")
+		l.lea.Exchange("", "meanwhile")
 	})
 	nodetest.Subtest(t, "not for ever", func(t *testing.T) {
 		l := disconnected(t)

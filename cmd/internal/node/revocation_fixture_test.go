@@ -6,7 +6,6 @@ import (
 	"crypto/sha1"
 	"crypto/sha256"
 	"crypto/tls"
-	"encoding/base64"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -38,6 +37,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/network/sockets"
 	"muster/internal/operation"
+	"muster/internal/testutil/xmpptest"
 	"muster/log"
 	"muster/router/presencestore"
 )
@@ -219,10 +219,11 @@ func (l *lab) serveLDAP(c net.Conn, search ldapSearch) {
 
 // labConn is a peer's end of a text protocol.
 type labConn struct {
-	net.Conn
-	l      *lab
-	unread string
+	*xmpptest.Stream
+	l *lab
 }
+
+func (l *lab) conn(c net.Conn) *labConn { return &labConn{xmpptest.New(l.t, c), l} }
 
 // dial connects from the loopback address 127.0.0.host.
 func (l *lab) dial(address string, host byte, secure bool) *labConn {
@@ -235,8 +236,7 @@ func (l *lab) dial(address string, host byte, secure bool) *labConn {
 	if secure {
 		c = tls.Client(c, l.tls)
 	}
-	l.t.Cleanup(func() { c.Close() })
-	return &labConn{Conn: c, l: l}
+	return l.conn(c)
 }
 
 func submatch(pattern, text string) string {
@@ -244,35 +244,6 @@ func submatch(pattern, text string) string {
 		return m[1]
 	}
 	return ""
-}
-
-// try sends text, reads up to a match of pattern and returns its last group. ok is false if the connection ends first.
-func (c *labConn) try(text, pattern string) (group string, ok bool) {
-	_ = c.SetDeadline(time.Now().Add(time.Minute))
-	defer c.SetDeadline(time.Time{})
-	if text != "" { // over WebSocket, even nothing is a message
-		_, _ = io.WriteString(c, text) // a failure shows when reading
-	}
-	re, buf := regexp.MustCompile("(?s)"+pattern), make([]byte, 4096)
-	for {
-		if m := re.FindStringSubmatchIndex(c.unread); m != nil {
-			group, c.unread = c.unread[m[len(m)-2]:m[len(m)-1]], c.unread[m[1]:]
-			return group, true
-		}
-		n, _ := c.Read(buf)
-		if c.unread += string(buf[:n]); n == 0 {
-			return "", false
-		}
-	}
-}
-
-func (c *labConn) exchange(text, pattern string) string {
-	c.l.t.Helper()
-	group, ok := c.try(text, pattern)
-	if !ok {
-		c.l.t.Fatalf("sent %s, want %s, got %s", text, pattern, c.unread)
-	}
-	return group
 }
 
 // staysOpen probes whether the server has closed a stream whose reader ignores stream errors.
@@ -285,20 +256,15 @@ func staysOpen(r io.Reader) func() bool {
 	return func() bool { return !closed.Load() }
 }
 
-func streamHeader(namespace, attributes string) string {
-	return "<stream:stream xmlns='jabber:" + namespace + "' xmlns:stream='http://etherx.jabber.org/streams' xmlns:db='jabber:server:dialback' version='1.0' " + attributes + ">"
-}
-
 func sasl2(mechanism, response, more string) string {
-	return "<authenticate xmlns='urn:xmpp:sasl:2' mechanism='" + mechanism + "'><initial-response>" + base64.StdEncoding.EncodeToString([]byte(response)) +
-		"</initial-response><user-agent id='d4565fa7-4d72-4749-b3d3-740edbf87770'/>" + more + "</authenticate>"
+	return xmpptest.SASL2(mechanism, response, "d4565fa7-4d72-4749-b3d3-740edbf87770", more)
 }
 
 func (l *lab) stream() *labConn { return l.streamOf("lea") }
 
 func (l *lab) streamOf(name string) *labConn {
 	c := l.dial(l.o.Config.ClientTLSListen, 1, true)
-	c.exchange(streamHeader("client", "to='x.test' from='"+name+"@x.test'"), "</stream:features>")
+	c.Exchange(xmpptest.Header("client", "to='x.test' from='"+name+"@x.test'"), "</stream:features>")
 	return c
 }
 
@@ -306,30 +272,30 @@ func (l *lab) session(resource string) *labConn { return l.sessionOf("lea", reso
 
 func (l *lab) sessionOf(name, resource string) *labConn {
 	c := l.streamOf(name)
-	c.exchange(sasl2("PLAIN", "\x00"+name+"\x00"+labPassword, ""), "</stream:features>")
-	c.exchange("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'><resource>"+resource+"</resource></bind></iq>", "</jid>.*?</iq>")
+	c.Exchange(sasl2("PLAIN", "\x00"+name+"\x00"+labPassword, ""), "</stream:features>")
+	c.Bind(resource)
 	return c
 }
 
 func (c *labConn) pings() bool {
-	got, _ := c.try("<iq type='get' id='pong' to='x.test'><ping xmlns='urn:xmpp:ping'/></iq>", "pong|<stream:error")
+	got, _ := c.Try("<iq type='get' id='pong' to='x.test'><ping xmlns='urn:xmpp:ping'/></iq>", "pong|<stream:error")
 	return got == "pong"
 }
 
 func (l *lab) component() *labConn {
 	list := l.post("component.list", l.tokenOf("bob@x.test", "components"), "{}")
 	c := l.dial(l.o.Config.Addresses("component")["listen"], 1, false)
-	id := c.exchange(streamHeader("component:accept", "to='bot.x.test'"), ` id="(.*?)"`)
-	c.exchange(fmt.Sprintf("<handshake>%x</handshake>", sha1.Sum([]byte(id+submatch(`"secret": ?"(.*?)"`, list)))), "<handshake/>")
+	id := c.Exchange(xmpptest.Header("component:accept", "to='bot.x.test'"), ` id="(.*?)"`)
+	c.Exchange(fmt.Sprintf("<handshake>%x</handshake>", sha1.Sum([]byte(id+submatch(`"secret": ?"(.*?)"`, list)))), "<handshake/>")
 	return c
 }
 
-var partnerHeader = streamHeader("server", "from='peer.test' to='x.test' id='1'")
+var partnerHeader = xmpptest.Header("server", "from='peer.test' to='x.test' id='1'")
 
 func (l *lab) inbound() *labConn {
 	c := l.dial(l.o.Config.Addresses("server")["tls_listen"], 1, true)
-	c.exchange(partnerHeader, "</stream:features>")
-	c.exchange("<db:result from='peer.test' to='x.test'>key</db:result>", `['"]valid`)
+	c.Exchange(partnerHeader, "</stream:features>")
+	c.Exchange("<db:result from='peer.test' to='x.test'>key</db:result>", `['"]valid`)
 	return c
 }
 
@@ -343,14 +309,14 @@ func (l *lab) acceptAsPartner() net.Conn {
 }
 
 func (l *lab) outbound() *labConn {
-	l.sessionOf("bob", "desk").exchange("<message type='chat' to='eve@peer.test'><body>hello</body></message>", "")
+	l.sessionOf("bob", "desk").Exchange("<message type='chat' to='eve@peer.test'><body>hello</body></message>", "")
 	raw := l.acceptAsPartner()
-	c := &labConn{Conn: raw, l: l}
-	c.exchange(partnerHeader+"<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>", "<starttls.*?>")
-	c.exchange("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "")
+	c := l.conn(raw)
+	c.Exchange(partnerHeader+"<stream:features><starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/></stream:features>", "<starttls.*?>")
+	c.Exchange("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "")
 	c.Conn = tls.Server(raw, l.tls)
-	c.exchange(partnerHeader+"<stream:features/>", "result>")
-	c.exchange("<db:result from='peer.test' to='x.test' type='valid'/>", "hello")
+	c.Exchange(partnerHeader+"<stream:features/>", "result>")
+	c.Exchange("<db:result from='peer.test' to='x.test' type='valid'/>", "hello")
 	return c
 }
 
@@ -441,9 +407,9 @@ func (p *sipPeer) message(method, headers, body string) string {
 // request answers one digest challenge and returns the final response from its status code on, or "" if the connection ends.
 func (p *sipPeer) request(method, headers, body string) string {
 	p.seq++
-	read, _ := p.try(p.message(method, headers, body), "^(.*?SIP/2.0 [2-6].*?\r\n)\r\n")
+	read, _ := p.Try(p.message(method, headers, body), "^(.*?SIP/2.0 [2-6].*?\r\n)\r\n")
 	response := submatch("(?s)SIP/2.0 ([2-6].*)", read)
-	p.unread = submatch("(?s)(NOTIFY sip:.*?)SIP/2.0 [2-6]", read) + p.unread // it may precede the response (RFC 6665 section 4.1.2.4)
+	p.Unread(submatch("(?s)(NOTIFY sip:.*?)SIP/2.0 [2-6]", read)) // it may precede the response (RFC 6665 section 4.1.2.4)
 	if !strings.HasPrefix(response, "401") || p.password == "" || strings.Contains(headers, "Authorization") {
 		return response
 	}
@@ -482,7 +448,7 @@ func (p *sipPeer) register() func() bool {
 func (p *sipPeer) invite() func() bool {
 	p.to = "<sip:bob@x.test>"
 	p.to = submatch("\nTo: (.*)\r", p.must("INVITE", "", ""))
-	p.exchange(p.message("ACK", "", ""), "")
+	p.Exchange(p.message("ACK", "", ""), "")
 	return p.online
 }
 
@@ -492,7 +458,7 @@ func (p *sipPeer) controlCalls() func() bool {
 	p.to = "<sip:" + p.user.String() + ">"
 	p.to = submatch("\nTo: (.*)\r", p.must("INVITE", "Content-Type: application/csta+xml\r\n",
 		"<RequestSystemStatus xmlns='http://www.ecma-international.org/standards/ecma-323/csta/ed3'/>"))
-	p.exchange(p.message("ACK", "", ""), "")
+	p.Exchange(p.message("ACK", "", ""), "")
 	return func() bool {
 		var status callcontrol.Status
 		p.l.check(p.l.router.Executor().Call(operation.As(p.l.t.Context(), operation.Caller{Role: operation.Reader}), "callcontrol.status", nil, &status))
@@ -504,7 +470,7 @@ func (p *sipPeer) subscribe() func() bool {
 	p.must("SUBSCRIBE", "Event: presence\r\n", "")
 	go func() { // an unanswered NOTIFY would end the subscription
 		for reply := ""; ; {
-			headers, ok := p.try(reply, "NOTIFY sip:.*?\r\n(.*?CSeq:.*?\r\n)")
+			headers, ok := p.Try(reply, "NOTIFY sip:.*?\r\n(.*?CSeq:.*?\r\n)")
 			if !ok {
 				return
 			}

@@ -35,7 +35,7 @@ var grantKinds = []grantKind{
 	{"XMPP session", "login", func(l *lab) func() bool { return l.session("desk").pings }},
 	{"resumable session", "login", func(l *lab) func() bool {
 		c := l.session("mobile")
-		c.exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled")
+		c.Exchange("<enable xmlns='urn:xmpp:sm:3' resume='true'/>", "<enabled")
 		c.Close()
 		return func() bool {
 			return slices.ContainsFunc(l.Clients().Clients(labUser), func(c xmpp.Client) bool { return c.Resource == "mobile" && c.Address == "" })
@@ -43,19 +43,19 @@ var grantKinds = []grantKind{
 	}},
 	{"FAST token", "login", func(l *lab) func() bool {
 		const mechanism = "HT-SHA-256-NONE"
-		token := l.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, "<request-token xmlns='urn:xmpp:fast:0' mechanism='"+mechanism+"'/>"), ` token=['"](.*?)['"]`)
+		token := l.stream().Exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, "<request-token xmlns='urn:xmpp:fast:0' mechanism='"+mechanism+"'/>"), ` token=['"](.*?)['"]`)
 		mac := hmac.New(sha256.New, []byte(token))
 		mac.Write([]byte("Initiator"))
 		return func() bool {
-			return l.stream().exchange(sasl2(mechanism, "lea\x00"+string(mac.Sum(nil)), "<fast xmlns='urn:xmpp:fast:0'/>"), "<(success|failure)") == "success"
+			return l.stream().Exchange(sasl2(mechanism, "lea\x00"+string(mac.Sum(nil)), "<fast xmlns='urn:xmpp:fast:0'/>"), "<(success|failure)") == "success"
 		}
 	}},
 	{"push registration", "login", func(l *lab) func() bool {
-		l.session("push").exchange("<iq type='set' id='p'><enable xmlns='urn:xmpp:push:0' jid='bot.x.test' node='n'/></iq>", "result")
+		l.session("push").Exchange("<iq type='set' id='p'><enable xmlns='urn:xmpp:push:0' jid='bot.x.test' node='n'/></iq>", "result")
 		return func() bool { return len(push.List(l.State(), labUser)) > 0 }
 	}},
 	{"upload slot", "login", func(l *lab) func() bool {
-		path := l.session("upload").exchange("<iq type='get' id='u' to='upload.x.test'><request xmlns='urn:xmpp:http:upload:0' filename='a' size='1'/></iq>",
+		path := l.session("upload").Exchange("<iq type='get' id='u' to='upload.x.test'><request xmlns='urn:xmpp:http:upload:0' filename='a' size='1'/></iq>",
 			`<put url=['"]https://[^/]+(.*?)['"]`)
 		return func() bool { return l.https("PUT", path, "x").StatusCode < 300 }
 	}},
@@ -139,7 +139,7 @@ var revocationTriggers = []revocationTrigger{
 			l.ldap.Store("objectGUID", "second")
 			l.ldap.Store("sAMAccountName", "lea")
 			l.await("the new entry is not noticed", func() bool { return l.user().Directory.Status == user.DirectoryReplaced })
-			l.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, ""), "account-disabled")
+			l.stream().Exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, ""), "account-disabled")
 			l.do("directory.accept", &directory.Account{User: labUser.String()})
 		}
 	}},
@@ -272,7 +272,7 @@ func testLDAPTokensRequirePolling(t *testing.T) {
 	l.set("ldap.accounts_interval", "0s")
 	l.await("the token works without polling", func() bool { return !works() })
 	request := "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>"
-	if got := l.stream().exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, request), "(?s)(<success.*</success>)"); strings.Contains(got, "token=") {
+	if got := l.stream().Exchange(sasl2("PLAIN", "\x00lea\x00"+labPassword, request), "(?s)(<success.*</success>)"); strings.Contains(got, "token=") {
 		t.Errorf("a token is issued without polling: %s", got)
 	}
 }
@@ -295,13 +295,13 @@ func TestReusedNameInheritsNothing(t *testing.T) { nodetest.Run(t, testReusedNam
 func testReusedNameInheritsNothing(t *testing.T) {
 	l := newLab(t, "local")
 	bob := l.sessionOf("bob", "desk")
-	bob.exchange("<presence type='subscribed' to='lea@x.test'/><message type='chat' to='lea@x.test'><body>confidential</body></message>"+
+	bob.Exchange("<presence type='subscribed' to='lea@x.test'/><message type='chat' to='lea@x.test'><body>confidential</body></message>"+
 		"<iq type='get' id='r'><query xmlns='jabber:iq:roster'/></iq>", "approved")
 	u := l.user()
 	l.commit(user.EraseEntry(u.Name))
 	l.commit(user.CreateEntry(u))
-	bob.exchange("", `subscription=['"]remove`)
-	if got := l.session("new").exchange("<presence/><iq type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>", "(.*)<fin"); strings.Contains(got, "confidential") {
+	bob.Exchange("", `subscription=['"]remove`)
+	if got := l.session("new").Exchange("<presence/><iq type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>", "(.*)<fin"); strings.Contains(got, "confidential") {
 		t.Errorf("the new account received %s", got)
 	}
 }
@@ -313,7 +313,7 @@ func TestSelfDeletionIsAnsweredBeforeTheStreamEnds(t *testing.T) {
 func testSelfDeletionIsAnsweredBeforeTheStreamEnds(t *testing.T) {
 	l := newLab(t, "local")
 	l.commit(config.SetEntry("register.enabled", "true", 0))
-	l.sessionOf("bob", "desk").exchange("<iq type='set' id='bye'><query xmlns='jabber:iq:register'><remove/></query></iq>", `id=['"]bye.*not-authorized`)
+	l.sessionOf("bob", "desk").Exchange("<iq type='set' id='bye'><query xmlns='jabber:iq:register'><remove/></query></iq>", `id=['"]bye.*not-authorized`)
 }
 
 // TestPushHidesRecipient also checks that the reply to the domain reaches the user's registration.
@@ -323,12 +323,12 @@ func testPushHidesRecipient(t *testing.T) {
 	l := newLab(t, "local")
 	gateway, bob := l.component(), l.sessionOf("bob", "desk")
 	l.commit(push.EnableEntry(labUser, push.Service{JID: jid.MustParse("bot.x.test"), Node: "n"}))
-	bob.exchange("<message type='chat' to='lea@x.test'><body>hello</body></message>", "")
-	request := gateway.exchange("", "(<iq.*</iq>)")
+	bob.Exchange("<message type='chat' to='lea@x.test'><body>hello</body></message>", "")
+	request := gateway.Exchange("", "(<iq.*</iq>)")
 	if strings.Contains(request, "lea@") {
 		t.Errorf("the notification names the user: %s", request)
 	}
-	gateway.exchange("<iq type='error' from='bot.x.test' to='x.test' id='"+submatch(` id=['"](.*?)['"]`, request)+
+	gateway.Exchange("<iq type='error' from='bot.x.test' to='x.test' id='"+submatch(` id=['"](.*?)['"]`, request)+
 		"'><error type='cancel'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>", "")
 	l.await("the refused registration remains", func() bool { return len(push.List(l.State(), labUser)) == 0 })
 }

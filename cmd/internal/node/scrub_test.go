@@ -49,7 +49,7 @@ func testPurgedDataLeavesTheDisk(t *testing.T) {
 	for name, note := range map[string]string{"erika": purgedNote, "lea": keptNote} {
 		l.sessionOf(name, "notes").iq("type='set'", "<query xmlns='jabber:iq:private'><n xmlns='urn:test'>"+note+"</n></query>")
 	}
-	l.sessionOf("erika", "desk").exchange("<message type='chat' to='erika@x.test/desk'><body>"+purgedMessage+"</body></message>", purgedMessage)
+	l.sessionOf("erika", "desk").Exchange("<message type='chat' to='erika@x.test/desk'><body>"+purgedMessage+"</body></message>", purgedMessage)
 	l.check(l.state.Scrub(ctx, ctx.Err)) // into tables, which snapshots and backups share
 	l.check(l.messageState.Scrub(ctx, ctx.Err))
 	for _, g := range l.logs() {

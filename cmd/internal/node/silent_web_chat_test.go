@@ -37,15 +37,15 @@ func newChatLab(t *testing.T, agent string) *chatLab {
 	l := &chatLab{lab: newLab(t, ""), agent: agent}
 	l.commit(roster.ConnectEntry(labUser, jid.MustParse("bob@x.test"), false))
 	l.bob = l.sessionOf("bob", "desk")
-	l.bob.exchange("<presence/>", "<presence")
+	l.bob.Exchange("<presence/>", "<presence")
 	go l.bob.keepAlive(t.Context())
 	time.Sleep(time.Second) // else the new subscription can send lea his presence a second time
 
 	id := submatch(`<enabled [^>]* id='(.*?)'`, l.connect())
 	l.resume = "<resume xmlns='urn:xmpp:sm:3' h='2' previd='" + id + "'/>"
-	l.lea.exchange("<presence xmlns='jabber:client'/>", "<presence.*<presence.*"+ackRequest)
+	l.lea.Exchange("<presence xmlns='jabber:client'/>", "<presence.*<presence.*"+ackRequest)
 	l.acknowledge()
-	l.bob.exchange("", `<presence from="lea@`)
+	l.bob.Exchange("", `<presence from="lea@`)
 	return l
 }
 
@@ -64,23 +64,23 @@ func (l *chatLab) connect() string {
 	l.t.Cleanup(func() { _ = c.CloseNow() })
 
 	l.socket = c
-	l.lea = &labConn{Conn: websocket.NetConn(l.t.Context(), c, websocket.MessageText), l: l.lab}
-	l.lea.exchange("<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='x.test' version='1.0'/>", "</stream:features>")
+	l.lea = l.conn(websocket.NetConn(l.t.Context(), c, websocket.MessageText))
+	l.lea.Exchange("<open xmlns='urn:ietf:params:xml:ns:xmpp-framing' to='x.test' version='1.0'/>", "</stream:features>")
 
 	const bind = "<bind xmlns='urn:xmpp:bind:0'><enable xmlns='urn:xmpp:sm:3' resume='true'/></bind>"
 	login := sasl2("PLAIN", "\x00lea\x00"+labPassword, l.resume+bind)
-	return l.lea.exchange(strings.Replace(login, "'/>", "'>"+l.agent+"</user-agent>", 1), "<success.*</success>")
+	return l.lea.Exchange(strings.Replace(login, "'/>", "'>"+l.agent+"</user-agent>", 1), "<success.*</success>")
 }
 
 // acknowledge confirms the two stanzas of lea's login: her own presence and bob's.
-func (l *chatLab) acknowledge() { l.lea.exchange("<a xmlns='urn:xmpp:sm:3' h='2'/>", "") }
+func (l *chatLab) acknowledge() { l.lea.Exchange("<a xmlns='urn:xmpp:sm:3' h='2'/>", "") }
 
 // after waits, and checks whether bob has seen lea go offline meanwhile.
 func (l *chatLab) after(d time.Duration, offline bool) {
 	l.t.Helper()
 	time.Sleep(d)
 
-	got := l.bob.exchange("<iq type='get' id='pong' to='x.test'><ping xmlns='urn:xmpp:ping'/></iq>", "^.*pong")
+	got := l.bob.Exchange("<iq type='get' id='pong' to='x.test'><ping xmlns='urn:xmpp:ping'/></iq>", "^.*pong")
 	if strings.Contains(got, `type="unavailable"`) != offline {
 		l.t.Fatalf("after %v, lea should be offline: %v; bob received %s", d, offline, got)
 	}
@@ -89,7 +89,7 @@ func (l *chatLab) after(d time.Duration, offline bool) {
 func TestSilentWebChatGoesOffline(t *testing.T) {
 	for name, prepare := range map[string]func(*chatLab){
 		"visible tab":        func(*chatLab) {},
-		"hidden tab":         func(l *chatLab) { l.lea.exchange(csiInactive, "") },
+		"hidden tab":         func(l *chatLab) { l.lea.Exchange(csiInactive, "") },
 		"long probe timeout": func(l *chatLab) { l.set("c2s.probe_timeout", "1h") },
 		"proxy gives up":     func(l *chatLab) { time.AfterFunc(100*time.Second, func() { _ = l.socket.CloseNow() }) },
 		"after a resumption": func(l *chatLab) { l.expect("resumption", l.connect(), "<resumed") },
@@ -109,7 +109,7 @@ func TestSilentWebChatMissesNoMessage(t *testing.T) {
 			l := newChatLab(t, laptopChat)
 			l.set("archive.default", archive)
 			send := func(body string) {
-				l.bob.exchange("<message type='chat' to='lea@x.test'><body>"+body+"</body></message>", "")
+				l.bob.Exchange("<message type='chat' to='lea@x.test'><body>"+body+"</body></message>", "")
 			}
 
 			send("while connected")
@@ -120,10 +120,10 @@ func TestSilentWebChatMissesNoMessage(t *testing.T) {
 			time.Sleep(time.Second)
 
 			l.expect("waking", l.connect(), "<failed")
-			l.lea.exchange("<presence xmlns='jabber:client'/>", "")
-			l.lea.exchange("<iq xmlns='jabber:client' type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>",
+			l.lea.Exchange("<presence xmlns='jabber:client'/>", "")
+			l.lea.Exchange("<iq xmlns='jabber:client' type='set' id='q'><query xmlns='urn:xmpp:mam:2'/></iq>",
 				"while connected.*while resumable.*while offline")
-			l.bob.exchange("", `<presence from="lea@`)
+			l.bob.Exchange("", `<presence from="lea@`)
 		})
 	}
 }
@@ -131,11 +131,11 @@ func TestSilentWebChatMissesNoMessage(t *testing.T) {
 func TestWebChatWithoutTimersStaysOnline(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		l := newChatLab(t, laptopChat)
-		l.lea.exchange(csiInactive, "")
+		l.lea.Exchange(csiInactive, "")
 
 		for range 3 {
 			l.after(80*time.Second, false)
-			l.lea.exchange("", ackRequest)
+			l.lea.Exchange("", ackRequest)
 			l.acknowledge()
 		}
 	})
@@ -144,7 +144,7 @@ func TestWebChatWithoutTimersStaysOnline(t *testing.T) {
 func TestInactivePhoneIsNotProbed(t *testing.T) {
 	nodetest.Subtest(t, "web chat", func(t *testing.T) {
 		l := newChatLab(t, phoneChat)
-		l.lea.exchange(csiInactive, "")
+		l.lea.Exchange(csiInactive, "")
 		l.after(3*time.Minute, true)
 
 		if got, _ := io.ReadAll(l.lea); len(got) > 0 {
@@ -153,10 +153,10 @@ func TestInactivePhoneIsNotProbed(t *testing.T) {
 	})
 	nodetest.Subtest(t, "app", func(t *testing.T) {
 		l := newChatLab(t, phoneApp)
-		l.lea.exchange(csiInactive, "")
+		l.lea.Exchange(csiInactive, "")
 		l.after(5*time.Minute, false)
 
-		if got := l.lea.exchange(ackRequest, "^(.*)<a "); got != "" {
+		if got := l.lea.Exchange(ackRequest, "^(.*)<a "); got != "" {
 			t.Errorf("the phone was woken by %s", got)
 		}
 	})

@@ -142,10 +142,10 @@ func bearer(token string) string { return "n,,\x01auth=Bearer " + token + "\x01\
 // bearerLogin returns the stream, and "" or the failure.
 func (l *lab) bearerLogin(token string) (*labConn, string) {
 	c := l.stream()
-	got := c.exchange(sasl2("OAUTHBEARER", bearer(token), ""), "<success.*?</stream:features>|</challenge>|<failure.*?</failure>")
+	got := c.Exchange(sasl2("OAUTHBEARER", bearer(token), ""), "<success.*?</stream:features>|</challenge>|<failure.*?</failure>")
 	switch {
 	case got == "</challenge>":
-		return c, c.exchange("<response xmlns='urn:xmpp:sasl:2'>AQ==</response>", "<failure.*?</failure>")
+		return c, c.Exchange("<response xmlns='urn:xmpp:sasl:2'>AQ==</response>", "<failure.*?</failure>")
 	case strings.HasPrefix(got, "<failure"):
 		return c, got
 	}
@@ -165,7 +165,7 @@ func (l *lab) bearerSession(token string) *labConn {
 	if failure != "" {
 		l.t.Fatal(failure)
 	}
-	c.exchange("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "</jid>.*?</iq>")
+	c.Exchange("<iq type='set' id='b'><bind xmlns='urn:ietf:params:xml:ns:xmpp-bind'/></iq>", "</jid>.*?</iq>")
 	return c
 }
 

@@ -50,7 +50,7 @@ func TestBearerSessionEnds(t *testing.T) {
 		}
 
 		time.Sleep(20 * time.Second)
-		withToken.exchange("", "<reset .*log in again")
+		withToken.Exchange("", "<reset .*log in again")
 		if !withPassword.pings() || !l.bearerSession(p.freshToken()).pings() {
 			t.Error("another login has ended too")
 		}
@@ -276,20 +276,20 @@ func testRecovery(t *testing.T, p *labIdP) {
 func testBearerTokens(t *testing.T, p *labIdP) {
 	l, key, fresh := p.l, p.key.Load(), time.Now().Unix()+1
 	good := p.freshToken()
-	if got := l.stream().exchange(sasl2("OAUTHBEARER", bearer(good), "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>"), "<success.*</success>|<failure|<challenge"); !strings.Contains(got, "lea@x.test") || strings.Contains(got, "<token") {
+	if got := l.stream().Exchange(sasl2("OAUTHBEARER", bearer(good), "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>"), "<success.*</success>|<failure|<challenge"); !strings.Contains(got, "lea@x.test") || strings.Contains(got, "<token") {
 		t.Errorf("want a login without a FAST token: %s", got)
 	}
 	classic := func(response string) string {
 		return "<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='OAUTHBEARER'>" + base64.StdEncoding.EncodeToString([]byte(response)) + "</auth>"
 	}
 	c := l.stream()
-	challenge, _ := base64.StdEncoding.DecodeString(c.exchange(classic("n,,\x01auth=\x01\x01"), ">(.*?)</challenge>"))
+	challenge, _ := base64.StdEncoding.DecodeString(c.Exchange(classic("n,,\x01auth=\x01\x01"), ">(.*?)</challenge>"))
 	if want := `{"status":"invalid_token","scope":"openid profile","openid-configuration":"` + p.server.URL + `/.well-known/openid-configuration"}`; string(challenge) != want {
 		t.Errorf("the error challenge is %s", challenge)
 	}
-	c.exchange("<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>AQ==</response>", "<not-authorized")
-	c.exchange(classic("n,a=bob@x.test,\x01auth=Bearer "+good+"\x01\x01"), "<invalid-authzid")
-	c.exchange(classic("n,a=lea@x.test,\x01host=x.test\x01auth=bearer "+good+"\x01\x01"), "<success")
+	c.Exchange("<response xmlns='urn:ietf:params:xml:ns:xmpp-sasl'>AQ==</response>", "<not-authorized")
+	c.Exchange(classic("n,a=bob@x.test,\x01auth=Bearer "+good+"\x01\x01"), "<invalid-authzid")
+	c.Exchange(classic("n,a=lea@x.test,\x01host=x.test\x01auth=bearer "+good+"\x01\x01"), "<success")
 
 	l.enable("jabber.enabled")
 	for name, want := range map[string]bool{"lea": true, "bob": false} {

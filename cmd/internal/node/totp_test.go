@@ -53,18 +53,18 @@ func testTOTP(t *testing.T) {
 			"type='set' to='x.test'><command xmlns='" + stanza.NSCommands + "' node='" + stanza.NSAdmin + "#add-user'/>",
 			"type='get' to='" + labRoom + "'><query xmlns='http://jabber.org/protocol/muc#owner'/>",
 		} {
-			if got := client.exchange("<iq id='q' "+iq+"</iq>", `(?s)<iq [^>]*type=['"](result|error).*?</iq>`); got != want {
+			if got := client.Exchange("<iq id='q' "+iq+"</iq>", `(?s)<iq [^>]*type=['"](result|error).*?</iq>`); got != want {
 				t.Errorf("%s: got %s, want %s", iq, got, want)
 			}
 		}
 	}
 	wantClientRights("result")
-	client.exchange("<presence to='"+labRoom+"/lea'><x xmlns='http://jabber.org/protocol/muc'/></presence>", `role=.(moderator)`)
+	client.Exchange("<presence to='"+labRoom+"/lea'><x xmlns='http://jabber.org/protocol/muc'/></presence>", `role=.(moderator)`)
 
 	first, _ := logIn()
 	earlier, _ := logIn()
 	used, next := enroll(first)
-	client.exchange(" ", `role=.(participant)`)
+	client.Exchange(" ", `role=.(participant)`)
 	if !first.opens("/console/") || earlier.opens("/console/") {
 		t.Error("enrollment must end exactly the other sessions")
 	}
@@ -151,12 +151,12 @@ func testRequiredTOTP(t *testing.T) {
 	l.admin("POST", "/operations/room.create", `{"room":"`+labRoom+`","owner":"bob@x.test"}`)
 	client, before, token := l.session("desk"), logIn("lea"), l.token("script")
 	command := func(c *labConn) string {
-		return c.exchange("<iq id='q' type='set' to='x.test'><command xmlns='"+stanza.NSCommands+"' node='"+stanza.NSAdmin+"#get-online-users-num'/></iq>", `(?s)<iq [^>]*type=['"](result|error).*?</iq>`)
+		return c.Exchange("<iq id='q' type='set' to='x.test'><command xmlns='"+stanza.NSCommands+"' node='"+stanza.NSAdmin+"#get-online-users-num'/></iq>", `(?s)<iq [^>]*type=['"](result|error).*?</iq>`)
 	}
-	client.exchange("<presence to='"+labRoom+"/lea'><x xmlns='http://jabber.org/protocol/muc'/></presence>", `role=.(moderator)`)
+	client.Exchange("<presence to='"+labRoom+"/lea'><x xmlns='http://jabber.org/protocol/muc'/></presence>", `role=.(moderator)`)
 	l.expect("command before", command(client), "result")
 	require("administrators")
-	client.exchange(" ", `role=.(participant)`)
+	client.Exchange(" ", `role=.(participant)`)
 	l.expect("command", command(client), "error")
 	if before.opens("/console/") || !l.gets("/api/users", "Authorization", token)() {
 		t.Error("the requirement must end password sessions, and no API token")

@@ -43,7 +43,7 @@ func (l *lab) enableTURN(address string) {
 func (l *lab) turnServices() string {
 	c := l.session("turn")
 	defer c.Close()
-	return c.exchange("<iq type='get' id='t' to='x.test'><services xmlns='urn:xmpp:extdisco:2'/></iq>", "(<iq.*</iq>)")
+	return c.Exchange("<iq type='get' id='t' to='x.test'><services xmlns='urn:xmpp:extdisco:2'/></iq>", "(<iq.*</iq>)")
 }
 
 // turnGrant opens an allocation as lea. The probe reports whether it is open or its credentials still work.
@@ -77,7 +77,7 @@ func testTURNCredentialsEndWithRenameAndRestore(t *testing.T) {
 	advertised := func() bool {
 		c := l.session("disco")
 		defer c.Close()
-		return strings.Contains(c.exchange("<iq type='get' id='d' to='x.test'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>", "(<iq.*</iq>)"), "extdisco")
+		return strings.Contains(c.Exchange("<iq type='get' id='d' to='x.test'><query xmlns='http://jabber.org/protocol/disco#info'/></iq>", "(<iq.*</iq>)"), "extdisco")
 	}
 	if advertised() {
 		t.Error("XEP-0215 is advertised without a server")

@@ -16,6 +16,7 @@ import (
 	pws "muster/feature/presence/pws/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/xmpptest"
 )
 
 func (l *lab) text(method, path, body string, headers ...string) string {
@@ -60,7 +61,7 @@ func (l *lab) jabberSession() func() bool {
 
 func (l *lab) oneTimeLogin(name, password string) string {
 	response := base64.StdEncoding.EncodeToString([]byte("userid=" + name + "@x.test\x00token=" + password))
-	return l.streamOf(name).exchange("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='CISCO-VTG-TOKEN'>"+response+"</auth>", "<(success|not-authorized|temporary-auth-failure)")
+	return l.streamOf(name).Exchange("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='CISCO-VTG-TOKEN'>"+response+"</auth>", "<(success|not-authorized|temporary-auth-failure)")
 }
 
 func (l *lab) rest(method, path, key, body string, headers ...string) string {
@@ -134,10 +135,10 @@ func TestJabberLogin(t *testing.T) { nodetest.Run(t, testJabberLogin) }
 func testJabberLogin(t *testing.T) {
 	l := newLab(t, "cucm")
 	l.contains("disabled", l.epas("", epasLogin("lea", labPassword, "")), "404 ", "jabber.enabled")
-	l.contains("disabled", l.stream().exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea\x00token=1", ""), "<failure.*</failure>"), "invalid-mechanism")
+	l.contains("disabled", l.stream().Exchange(sasl2("CISCO-VTG-TOKEN", "userid=lea\x00token=1", ""), "<failure.*</failure>"), "invalid-mechanism")
 	l.enable("jabber.enabled")
 	for _, name := range []string{"lea", "nobody"} {
-		features := l.dial(l.o.Config.ClientTLSListen, 1, true).exchange(streamHeader("client", "to='x.test' from='"+name+"@x.test'"), "<mechanisms.*</mechanisms>")
+		features := l.dial(l.o.Config.ClientTLSListen, 1, true).Exchange(xmpptest.Header("client", "to='x.test' from='"+name+"@x.test'"), "<mechanisms.*</mechanisms>")
 		l.contains("features for "+name, features, "CISCO-VTG-TOKEN", "<hostname xmlns='urn:xmpp:domain-based-name:0'>")
 	}
 	l.contains("DNS", l.admin("POST", "/operations/federation.dns", "{}"), "_cuplogin._tcp.x.test.", "only for Cisco Jabber before 12.9")
@@ -174,7 +175,7 @@ func testJabberLogin(t *testing.T) {
 	l.contains("history", fmt.Sprint(l.logins.Of("lea@x.test")), "already used", "EPAS SOAP")
 
 	withFAST := sasl2("CISCO-VTG-TOKEN", "userid=lea\x00token="+oneTime(), "<request-token xmlns='urn:xmpp:fast:0' mechanism='HT-SHA-256-NONE'/>")
-	if got := l.stream().exchange(withFAST, "<success.*</success>|<failure"); got == "<failure" || strings.Contains(got, "<token") {
+	if got := l.stream().Exchange(withFAST, "<success.*</success>|<failure"); got == "<failure" || strings.Contains(got, "<token") {
 		t.Errorf("want a login without a FAST token: %s", got)
 	}
 
@@ -203,7 +204,7 @@ func testJabberLogin(t *testing.T) {
 	key = l.jabberKey("bob", "")
 	stream := l.sessionOf("bob", "desk")
 	l.commit(user.RenameEntry("bob@x.test", "rob@x.test"))
-	l.contains("stream error", stream.exchange("", "<stream:error.*</stream:error>"), "renamed to rob@x.test")
+	l.contains("stream error", stream.Exchange("", "<stream:error.*</stream:error>"), "renamed to rob@x.test")
 	l.contains("after a rename", l.epas(key, "<get-all-config/>"), "session key is not valid")
 	for i := range 5 {
 		l.epas("", epasLogin("rob", fmt.Sprint("guess", i), ""))

@@ -32,10 +32,10 @@ func TestDrainFailsSIPFederationPings(t *testing.T) {
 
 func TestDrainClosesInboundS2S(t *testing.T) {
 	a := newAbroad(t)
-	l, edge := a.calls(), a.service.(edges.Drainable)
+	l, edge := a.calls(), a.services[0].(edges.Drainable)
 	edge.SetDraining(true)
-	l.hears("<system-shutdown ")
-	if conn, err := net.Dial("tcp", a.at); err == nil {
+	l.Until("<system-shutdown ")
+	if conn, err := net.Dial("tcp", a.at[1]); err == nil {
 		conn.Close()
 		t.Error("the port is open")
 	}

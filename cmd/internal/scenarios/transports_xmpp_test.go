@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"cmp"
 	"context"
 	"crypto/sha1"
 	"crypto/tls"
@@ -8,6 +9,7 @@ import (
 	"io"
 	"log/slog"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -18,28 +20,30 @@ import (
 	"muster/edges/s2s"
 	"muster/feature/federation"
 	"muster/fsm/config"
+	"muster/internal/format/xmltree"
 	"muster/internal/operation"
 	"muster/internal/security/certs"
 	"muster/internal/testutil/freeport"
+	"muster/internal/testutil/xmpptest"
 	"muster/monitor"
 	"muster/router/stanza"
-	"muster/router/xmltok"
 )
 
 // The simulated s2s partner and component of TestTransports.
 
-// edgeCluster is a cluster of two nodes that run one edge on the loopback interface.
+// edgeCluster is a cluster whose nodes run one edge on the loopback interface.
 type edgeCluster struct {
 	*world
-	ca *certs.CA
-	at map[uint32]string
+	ca       *certs.CA
+	at       map[uint32]string
+	services []monitor.Service
 
 	mu    sync.Mutex
 	conns []net.Conn // of the simulated peer
 	over  bool
 }
 
-func newEdgeCluster(t *testing.T, edge edges.Edge, settings ...string) *edgeCluster {
+func newEdgeCluster(t *testing.T, nodes uint32, edge edges.Edge, settings ...string) *edgeCluster {
 	c := &edgeCluster{at: map[uint32]string{}}
 	var err error
 	if c.ca, err = certs.NewCA("test", time.Now()); err != nil {
@@ -49,8 +53,7 @@ func newEdgeCluster(t *testing.T, edge edges.Edge, settings ...string) *edgeClus
 	if err != nil {
 		t.Fatal(err)
 	}
-	var services []monitor.Service
-	c.world = newCluster(t, 2, func(n *node) {
+	c.world = newCluster(t, nodes, func(n *node) {
 		c.at[n.id] = freeport.Address(t)
 		s, err := edge.Open(&edges.Node{ID: n.id, Name: host(n.id), Addresses: map[string]string{"listen": c.at[n.id]}, State: n.machine,
 			Certs: certs.NewSet(own, "", nil), Live: n.router.Live(), Router: n.router, Features: n.features, Logger: slog.New(slog.DiscardHandler), Key: []byte("key"),
@@ -58,7 +61,7 @@ func newEdgeCluster(t *testing.T, edge edges.Edge, settings ...string) *edgeClus
 		if err != nil {
 			t.Fatal(err)
 		}
-		services = append(services, s)
+		c.services = append(c.services, s)
 	})
 	c.real = true
 	(&office{world: c.world, t: t}).connected()
@@ -67,14 +70,14 @@ func newEdgeCluster(t *testing.T, edge edges.Edge, settings ...string) *edgeClus
 	}
 	c.must(config.SetEntry("federation.authorities", string(c.ca.PEM()), 0))
 	c.addUser("alice", false)
-	for _, s := range services {
+	for _, s := range c.services {
 		if err := s.Start(context.Background()); err != nil {
 			t.Fatal(err)
 		}
 	}
 	t.Cleanup(func() {
 		c.cut(true)
-		for _, s := range services {
+		for _, s := range c.services {
 			if err := s.Stop(context.Background()); err != nil {
 				t.Error(err)
 			}
@@ -94,20 +97,20 @@ func (c *edgeCluster) cut(over bool) {
 	c.conns, c.over = nil, over
 }
 
-func (c *edgeCluster) stream(conn net.Conn, content string) *peerStream {
+func (c *edgeCluster) stream(conn net.Conn) *peerStream {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if c.conns = append(c.conns, conn); c.over {
 		conn.Close()
 	}
-	return &peerStream{conn: conn, dec: xmltok.NewDecoder(&xmltok.Options{Content: content})}
+	return &peerStream{Stream: &xmpptest.Stream{Conn: conn, TB: c.t}}
 }
 
 // dial connects to a node; its s2s port opens a moment after the start. The stream is nil if it does not.
-func (c *edgeCluster) dial(node uint32, content string) *peerStream {
+func (c *edgeCluster) dial(node uint32) *peerStream {
 	for end := time.Now().Add(time.Minute); time.Now().Before(end); time.Sleep(5 * time.Millisecond) {
 		if conn, err := net.Dial("tcp", c.at[node]); err == nil {
-			return c.stream(conn, content)
+			return c.stream(conn)
 		}
 		c.mu.Lock()
 		over := c.over
@@ -121,71 +124,57 @@ func (c *edgeCluster) dial(node uint32, content string) *peerStream {
 
 // peerStream is the simulated peer's end of an XML stream.
 type peerStream struct {
-	conn net.Conn
-	dec  *xmltok.Decoder
-	rest []byte
+	*xmpptest.Stream
 
 	refuse  func(s *peerStream) // ends the stream on a stanza that is never accepted; default: policy-violation
 	session *atomic.Int32       // stanzas handled in the resumable session; nil: no resumption
 }
 
-func (s *peerStream) write(xml string) { _, _ = io.WriteString(s.conn, xml) } // a failure shows when reading
+func (s *peerStream) write(xml string) { _, _ = io.WriteString(s.Conn, xml) } // a failure shows when reading
 
 // next returns the next header or element, which has no name at the end of the stream.
-func (s *peerStream) next() xmltok.Item {
-	for {
-		n, item, err := s.dec.Next(s.rest)
-		switch s.rest = s.rest[n:]; {
-		case err != nil || item.Kind == xmltok.StreamClose:
-			return xmltok.Item{}
-		case item.Kind == xmltok.None:
-			buf := make([]byte, 32<<10)
-			if n, _ = s.conn.Read(buf); n == 0 {
-				return item
-			}
-			s.rest = buf[:n]
-		case item.Kind != xmltok.Whitespace:
-			return item
-		}
-	}
+func (s *peerStream) next() *xmltree.Element {
+	e, _ := s.Next()
+	return cmp.Or(e, &xmltree.Element{})
 }
 
 // fail ends the stream with an error, and reads on so that the error is not lost in a TCP reset.
 func (s *peerStream) fail(condition string, details ...string) {
 	s.write("<stream:error><" + condition + " xmlns='urn:ietf:params:xml:ns:xmpp-streams'/>" + strings.Join(details, "") + "</stream:error></stream:stream>")
-	_, _ = io.Copy(io.Discard, s.conn)
-	s.conn.Close()
+	_, _ = io.Copy(io.Discard, s.Conn)
+	s.Conn.Close()
 }
 
 // receive acts as the recipient until the stream ends. It reports whether it ended the stream with an error.
 func (s *peerStream) receive(far *farEnd) (failed bool) {
 	for handled := 0; ; {
 		item := s.next()
-		p, _ := stanza.FromElement(&item)
 		switch {
-		case item.Local == "":
-			s.conn.Close()
+		case item.Name == "":
+			s.Conn.Close()
 			return false
-		case item.Local == "resume":
+		case item.Name == "resume":
 			handled = int(s.session.Load())
 			s.write(fmt.Sprintf("<resumed xmlns='urn:xmpp:sm:3' previd='s' h='%d'/>", handled))
-		case item.Local == "enable" && s.session != nil:
+		case item.Name == "enable" && s.session != nil:
 			s.write("<enabled xmlns='urn:xmpp:sm:3' resume='true' id='s'/>")
-		case item.Local == "enable":
+		case item.Name == "enable":
 			s.write("<enabled xmlns='urn:xmpp:sm:3'/>")
-		case item.Local == "r":
+		case item.Name == "r":
 			s.write(fmt.Sprintf("<a xmlns='urn:xmpp:sm:3' h='%d'/>", handled))
-		case p == nil:
-		case p.IsRequest():
+		case !slices.Contains([]string{"message", "presence", "iq"}, item.Name):
+		case item.Attr("type") == "get", item.Attr("type") == "set":
 			handled++
-			s.write(string(p.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")).AppendTo(nil)))
+			refusal := xmltree.New("error", xmltree.New("service-unavailable").In("urn:ietf:params:xml:ns:xmpp-stanzas")).Set("type", "cancel")
+			reply := xmltree.New("iq", refusal).Set("type", "error").Set("id", item.Attr("id")).Set("from", item.Attr("to")).Set("to", item.Attr("from"))
+			s.write(string(reply.AppendXML(nil)))
 		default:
 			handled++
-			body, ok := p.Child(stanza.NSClient, "body")
-			if !ok {
+			body := item.Child("body")
+			if body == nil {
 				continue
 			}
-			switch far.react(p.Element(body).Text()) {
+			switch far.react(body.Text) {
 			case refuseTooLarge, refuseForGood:
 				if s.session != nil {
 					s.session.Store(int32(handled - 1))
@@ -207,7 +196,7 @@ func (s *peerStream) receive(far *farEnd) (failed bool) {
 }
 
 func startComponent(t *testing.T, far *farEnd) transportRig {
-	c := newEdgeCluster(t, s2s.ComponentEdge(), "components.domains", ticketDomain)
+	c := newEdgeCluster(t, 2, s2s.ComponentEdge(), "components.domains", ticketDomain)
 	secret := componentSecret(t, c.world)
 	return transportRig{c.world, "desk@" + ticketDomain, func(node uint32) {
 		s := c.component(node, secret)
@@ -233,7 +222,7 @@ func componentSecret(t *testing.T, w *world) string {
 }
 
 func (c *edgeCluster) component(node uint32, secret string) *peerStream {
-	s := c.dial(node, "jabber:component:accept")
+	s := c.dial(node)
 	if s != nil {
 		s.write("<stream:stream xmlns='jabber:component:accept' xmlns:stream='http://etherx.jabber.org/streams' to='" + ticketDomain + "'>")
 		header := s.next()
@@ -267,7 +256,7 @@ func (p *partnerServer) open(t *testing.T, far *farEnd) transportRig {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { ln.Close() })
-	p.edgeCluster = newEdgeCluster(t, s2s.Edge(), "federation.policy", "partners", "federation.partners", p.domain, "federation.hosts", p.domain+"="+ln.Addr().String())
+	p.edgeCluster = newEdgeCluster(t, 2, s2s.Edge(), "federation.policy", "partners", "federation.partners", p.domain, "federation.hosts", p.domain+"="+ln.Addr().String())
 	source, err := p.ca.IssueSource(time.Now(), p.domain)
 	if err != nil {
 		t.Fatal(err)
@@ -278,7 +267,7 @@ func (p *partnerServer) open(t *testing.T, far *farEnd) transportRig {
 		for conn, err := ln.Accept(); err == nil; conn, err = ln.Accept() {
 			select {
 			case <-up:
-				go p.serve(p.stream(conn, "jabber:server"), far)
+				go p.serve(p.stream(conn), far)
 			default:
 				conn.Close()
 			}
@@ -299,16 +288,15 @@ func (p *partnerServer) header() string {
 // serve accepts a stream from the cluster.
 func (p *partnerServer) serve(s *peerStream, far *farEnd) {
 	offer := func(features string) {
-		s.dec.Reset()
 		s.next()
 		s.write(p.header() + "<stream:features>" + features + "</stream:features>")
 	}
 	offer("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>")
 	s.next()
 	s.write("<proceed xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>")
-	s.conn = tls.Server(s.conn, &tls.Config{Certificates: p.cert})
+	s.Conn = tls.Server(s.Conn, &tls.Config{Certificates: p.cert})
 	offer("<mechanisms xmlns='urn:ietf:params:xml:ns:xmpp-sasl'><mechanism>EXTERNAL</mechanism></mechanisms>")
-	if s.conn.(*tls.Conn).ConnectionState().ServerName != p.domain {
+	if s.Conn.(*tls.Conn).ConnectionState().ServerName != p.domain {
 		s.fail("host-unknown")
 		return
 	}
@@ -328,21 +316,20 @@ func (p *partnerServer) serve(s *peerStream, far *farEnd) {
 
 // login opens an authenticated stream to a node.
 func (p *partnerServer) login(t *testing.T, node uint32) *peerStream {
-	s := p.dial(node, "jabber:server")
+	s := p.dial(node)
 	if s == nil {
 		t.Fatal("the s2s port does not open")
 	}
 	step := func(xml, want string) {
-		s.dec.Reset()
 		s.write(p.header())
 		s.next()
 		s.next()
-		if s.write(xml); s.next().Local != want {
+		if s.write(xml); s.next().Name != want {
 			t.Fatalf("%s is not answered with %s", xml, want)
 		}
 	}
 	step("<starttls xmlns='urn:ietf:params:xml:ns:xmpp-tls'/>", "proceed")
-	s.conn = tls.Client(s.conn, &tls.Config{InsecureSkipVerify: true, Certificates: p.cert})
+	s.Conn = tls.Client(s.Conn, &tls.Config{InsecureSkipVerify: true, Certificates: p.cert})
 	step("<auth xmlns='urn:ietf:params:xml:ns:xmpp-sasl' mechanism='EXTERNAL'>=</auth>", "success")
 	step("<enable xmlns='urn:xmpp:sm:3'/>", "enabled")
 	return s
@@ -363,7 +350,7 @@ func TestStanzaThatEndsTheStream(t *testing.T) {
 	}{
 		"stanza-too-big":        {tooBig, "oversized message", "as too large"},
 		"internal-server-error": {func(s *peerStream) { s.fail("internal-server-error") }, "permanent refusal", "not-acceptable"},
-		"no stream error":       {func(s *peerStream) { s.conn.Close() }, "permanent refusal", "not-acceptable"},
+		"no stream error":       {func(s *peerStream) { s.Conn.Close() }, "permanent refusal", "not-acceptable"},
 	} {
 		for mode, session := range map[string]*atomic.Int32{"resumption": {}, "no resumption": nil} {
 			t.Run(name+"/"+mode, func(t *testing.T) {
@@ -430,14 +417,9 @@ func TestBadStanzasLeaveTheStreamOpen(t *testing.T) {
 	p := &partnerServer{acks: true}
 	runDelivery(t, transportRow{limit: 1000, start: p.open}, func(d *delivery) {
 		const alice = "alice@example.com/desk"
-		a := &abroad{t: t, at: p.at[1]}
-		var err error
-		if a.partner, err = p.ca.IssueSource(time.Now(), partnerDomain); err != nil {
-			t.Fatal(err)
-		}
-		l := a.calls() // bidirectional: the bounces come back on it
-		l.say("<enable xmlns='urn:xmpp:sm:3'/>")
-		l.say("<message type='groupchat' from='room@partner.example/Anna·Sales' to='" + alice + "'><body>hello</body></message>")
+		l := p.abroad(t).calls() // bidirectional: the bounces come back on it
+		l.Send("<enable xmlns='urn:xmpp:sm:3'/>")
+		l.Send("<message type='groupchat' from='room@partner.example/Anna·Sales' to='" + alice + "'><body>hello</body></message>")
 		d.awaitReceived("room@partner.example/Anna\uFFFDSales")
 		for xml, condition := range map[string]string{
 			words("bob@partner.example", "al ice@example.com", "1"): "jid-malformed",
@@ -446,11 +428,11 @@ func TestBadStanzasLeaveTheStreamOpen(t *testing.T) {
 
 			"<message from='bob@partner.example' to='" + alice + "'><body><![CDATA[" + strings.Repeat("&", 200_000) + "]]></body></message>": "exceeds 768 KiB",
 		} {
-			l.say(xml)
-			l.hears(condition)
+			l.Send(xml)
+			l.Until(condition)
 		}
-		l.say("<presence from='☃@partner.example' to='" + alice + "'/>" + words("bob@partner.example", alice, "next") + "<r xmlns='urn:xmpp:sm:3'/>")
-		l.hears("h='7'/>")
+		l.Send("<presence from='☃@partner.example' to='" + alice + "'/>" + words("bob@partner.example", alice, "next") + "<r xmlns='urn:xmpp:sm:3'/>")
+		l.Until("h='7'/>")
 		d.awaitReceived("<body>next</body>")
 	})
 }

@@ -1,16 +1,11 @@
 package simulation
 
 import (
-	"context"
 	"crypto/hmac"
 	"crypto/sha256"
-	"crypto/tls"
-	"encoding/base64"
-	"encoding/xml"
 	"fmt"
-	"time"
 
-	"muster/cmd/internal/nodetest"
+	"muster/internal/testutil/xmpptest"
 )
 
 const fastMechanism = "HT-SHA-256-NONE"
@@ -39,21 +34,16 @@ func (o operator) sasl2(name, agent, mechanism, response, extra string) *element
 	if m == nil {
 		return nil
 	}
-	w.serial++
-	ip := fmt.Sprintf("198.19.%d.%d", w.serial/250%250, 1+w.serial%250) // its own, so that no login limit applies
-	tcp, err := w.Net.Host(ip).Dial(context.Background(), m.Address+nodetest.ClientPort)
+	s, err := w.connect(m, name, "fast")
 	if err != nil {
 		return nil
 	}
-	conn := tls.Client(tcp, w.trust)
-	s := &stream{w: w, label: fmt.Sprintf("%s/fast at %s", name, m.Name), tcp: tcp, conn: conn, decoder: xml.NewDecoder(conn)}
 	defer s.close()
-	_ = tcp.SetDeadline(time.Now().Add(clientTimeout))
-	if _, err := s.negotiate(fmt.Sprintf("<stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' version='1.0' from='%s' to='%s'>", userJID(name), imDomain), "features"); err != nil {
+
+	if _, err := s.negotiate(xmpptest.Header("client", "from='"+userJID(name)+"' to='"+imDomain+"'"), "features"); err != nil {
 		return nil
 	}
-	reply, err := s.negotiate(fmt.Sprintf("<authenticate xmlns='urn:xmpp:sasl:2' mechanism='%s'><initial-response>%s</initial-response><user-agent id='%s'/>%s</authenticate>",
-		mechanism, base64.StdEncoding.EncodeToString([]byte(response)), agent, extra), "success")
+	reply, err := s.negotiate(xmpptest.SASL2(mechanism, response, agent, extra), "success")
 	if err != nil {
 		return nil
 	}
