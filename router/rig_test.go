@@ -19,10 +19,10 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/testutil/routertest"
 	"muster/internal/testutil/simnet"
 	"muster/log"
 	"muster/router/presencestore"
-	"muster/router/routertest"
 	"muster/router/stanza"
 )
 

@@ -23,10 +23,10 @@ import (
 	"muster/internal/security/certs"
 	"muster/internal/security/scram"
 	"muster/internal/testutil/loopback"
+	"muster/internal/testutil/routertest"
 	"muster/internal/testutil/xmpptest"
 	"muster/log"
 	"muster/router"
-	"muster/router/routertest"
 	routersession "muster/router/session"
 	"muster/router/stanza"
 )

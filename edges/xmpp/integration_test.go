@@ -17,9 +17,9 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/security/scram"
+	"muster/internal/testutil/routertest"
 	"muster/internal/testutil/xmpptest"
 	"muster/router"
-	"muster/router/routertest"
 )
 
 // startReal runs the edge on a real router and real users.

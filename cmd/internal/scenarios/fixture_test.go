@@ -22,11 +22,11 @@ import (
 	"muster/internal/jid"
 	"muster/internal/process/panics/panicstest"
 	"muster/internal/process/pause"
+	"muster/internal/testutil/routertest"
 	"muster/internal/testutil/simnet"
 	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
-	"muster/router/routertest"
 	"muster/router/stanza"
 )
 

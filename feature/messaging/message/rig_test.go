@@ -17,9 +17,9 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/routertest"
 	"muster/log"
 	"muster/router"
-	"muster/router/routertest"
 	"muster/router/stanza"
 )
 

@@ -23,11 +23,11 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
 	"muster/internal/security/certs"
+	"muster/internal/testutil/routertest"
 	"muster/internal/testutil/simnet"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/presencestore"
-	"muster/router/routertest"
 )
 
 const receiverAddress = "127.0.0.1:6514"
