@@ -67,8 +67,8 @@ func eachFormat(t *testing.T, first int, test func(t *testing.T, folder string, 
 }
 
 func TestEveryReleaseHasAFormatCheck(t *testing.T) {
-	if len(formatChecks) != int(log.NewestVersion-1) {
-		t.Errorf("%d formats are checked, but the previous release has format %d", len(formatChecks), log.NewestVersion-1)
+	if len(formatChecks) != int(log.ServingVersion) {
+		t.Errorf("%d formats are checked, but the previous release has format %d", len(formatChecks), log.ServingVersion)
 	}
 }
 

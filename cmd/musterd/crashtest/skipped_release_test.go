@@ -18,15 +18,16 @@ func TestSkippedRelease(t *testing.T) {
 	for _, c := range []struct {
 		name       string
 		lostMember bool
+		version    log.ClusterVersion // afterwards
 		finish     func(u *upgrade)
 	}{
-		{"by way of the latest release", false, func(u *upgrade) { u.rollThrough(latest) }},
-		{"all nodes stopped", false, (*upgrade).replaceAll},
-		{"by way of the latest release, with a lost member", true, func(u *upgrade) {
+		{"by way of the latest release", false, log.ServingVersion, func(u *upgrade) { u.rollThrough(older, latest) }},
+		{"all nodes stopped", false, log.NewestVersion, (*upgrade).replaceAll},
+		{"by way of the latest release, with a lost member", true, log.ServingVersion, func(u *upgrade) {
 			u.removeLost()
-			u.rollThrough(latest)
+			u.rollThrough(older, latest)
 		}},
-		{"all nodes stopped, with a lost member", true, func(u *upgrade) {
+		{"all nodes stopped, with a lost member", true, log.NewestVersion, func(u *upgrade) {
 			u.replaceAll()
 			u.expectBothWays(u.nodes[0], "three")
 			u.removeLost()
@@ -49,7 +50,7 @@ func TestSkippedRelease(t *testing.T) {
 				for _, n := range u.nodes {
 					n.awaitReady(readyTime)
 				}
-				u.expectVersion(log.ServingVersion)
+				u.expectVersion(c.version)
 				u.check("all")
 			})
 		})
@@ -86,21 +87,16 @@ func (u *upgrade) upgradeFirstTooFar() {
 // expectBothWays waits for the alarm that names the outdated nodes and both ways to finish the upgrade.
 func (u *upgrade) expectBothWays(n *node, outdated ...string) {
 	u.t.Helper()
-	wanted := []string{"version-unsupported", "on " + strings.Join(outdated, ", ") + " is older", "upgrade all nodes to it first", "stop all nodes", "muster node remove"}
-	var alarms string
-	told := eventually(readyTime, time.Second, func() bool {
-		alarms, _, _ = n.muster("alarm", "list", "--json")
-		return !slices.ContainsFunc(wanted, func(text string) bool { return !strings.Contains(alarms, text) })
-	})
-	if !told {
-		u.t.Fatalf("the alarms of %s lack one of %q: %s\n%s", n.name, wanted, alarms, n.lastWords())
-	}
+	u.expectAlarms(n, "version-unsupported", "on "+strings.Join(outdated, ", ")+" is older",
+		"reinstall the earlier release here and upgrade all nodes to", "stop all nodes", "muster node remove")
 }
 
-// rollThrough installs a release on one node after the other, and then this build.
-func (u *upgrade) rollThrough(release string) {
+// rollThrough returns the first node to the older release. It then installs the latest on one node after the other, and
+// then this build.
+func (u *upgrade) rollThrough(older, latest string) {
 	u.t.Helper()
-	for _, programs := range []string{release, bin} {
+	u.replace(u.nodes[0], older)
+	for _, programs := range []string{latest, bin} {
 		for _, n := range u.nodes {
 			u.replace(n, programs)
 		}

@@ -25,7 +25,8 @@ import (
 const travellers = 8
 
 // TestUpgrade replaces the nodes of the latest release one by one, while users chat and make every kind of change
-// through old and new nodes. One node is rolled back and upgraded again; then the cluster version is raised.
+// through old and new nodes. One node is rolled back and upgraded again; then the cluster version is raised,
+// after which a rollback must do no harm.
 func TestUpgrade(t *testing.T) {
 	latest := buildRelease(t, 1)
 	t.Run("from the newest version", func(t *testing.T) {
@@ -34,15 +35,27 @@ func TestUpgrade(t *testing.T) {
 		c.found(t, "one", "two", "three")
 		newUpgrade(c).roll(latest, log.ServingVersion)
 	})
-	t.Run("from version 3", func(t *testing.T) {
+	t.Run("from the version before", func(t *testing.T) {
+		c := newFolder(t)
+		c.bin = buildRelease(t, 2)
+		c.found(t, "one", "two", "three")
+
+		u := newUpgrade(c)
+		u.check("none, of the release before")
+		for _, n := range u.nodes {
+			u.replace(n, latest)
+		}
+		u.roll(latest, log.ServingVersion-1)
+	})
+	t.Run("from the data of format 3", func(t *testing.T) {
 		c := newFolder(t)
 		c.bin = latest
 		c.foundOn(t, "format3", "two", "three")
-		newUpgrade(c).roll(latest, 3)
+		newUpgrade(c).roll(latest, log.ServingVersion-1) // the release has raised it that far
 	})
 }
 
-// foundOn starts the stored data directory of a format, which keeps its cluster version, and joins further nodes.
+// foundOn starts the stored data directory of a format, and joins further nodes.
 func (c *testCluster) foundOn(t *testing.T, format string, names ...string) {
 	t.Helper()
 	first := c.lay(t, "n1")
@@ -82,9 +95,43 @@ func (u *upgrade) roll(release string, from log.ClusterVersion) {
 		u.expectVersion(log.NewestVersion)
 		u.check("3, version raised")
 		u.newerSetting(true)
+
+		u.rollBackTooLate(u.nodes[2], release)
+		u.check("3, after a refused rollback")
 	})
 	if back.tried == 0 || back.resumed != back.tried {
 		u.t.Errorf("%d of %d clients resumed, the others had to log in: %v", back.resumed, back.tried, back.refusals)
+	}
+}
+
+// rollBackTooLate starts a node with a release that lacks the cluster version, and upgrades it again after the others
+// have made changes.
+func (u *upgrade) rollBackTooLate(n *node, release string) {
+	u.t.Helper()
+	n.stop()
+	n.bin = release
+	n.start()
+
+	u.expectAlarms(n, "version-unsupported", "log-halted")
+	if ready, _, _ := n.ready(); ready {
+		u.t.Errorf("%s serves at a cluster version that it lacks", n.name)
+	}
+	u.change(u.nodes[0], u.nodes[1])
+	u.stage++
+
+	u.replace(n, bin)
+}
+
+// expectAlarms waits until a node's alarms contain each of the texts.
+func (u *upgrade) expectAlarms(n *node, texts ...string) {
+	u.t.Helper()
+	var alarms string
+	raised := eventually(readyTime, time.Second, func() bool {
+		alarms, _, _ = n.muster("alarm", "list", "--json")
+		return !slices.ContainsFunc(texts, func(text string) bool { return !strings.Contains(alarms, text) })
+	})
+	if !raised {
+		u.t.Fatalf("the alarms of %s lack one of %q: %s\n%s", n.name, texts, alarms, n.lastWords())
 	}
 }
 
@@ -270,6 +317,17 @@ func (u *upgrade) change(n, other *node) (made, refused int) {
 	as(other, dan, iq("get", `<query xmlns='jabber:iq:roster'/>`), `<presence/>`, `<presence type='subscribe' to='`+ann+`'/>`, `<presence type='unsubscribed' to='`+ann+`'/>`,
 		`<presence type='subscribe' to='`+ben+`'/>`, `<presence type='subscribe' to='late-`+tag+`@`+domain+`'/>`, message(ben, tag+"-3", "farewell"),
 		iq("set", `<vCard xmlns='vcard-temp'><FN>Dan</FN></vCard>`), iq("set", `<query xmlns='jabber:iq:private'><notes xmlns='urn:example:notes'>x</notes></query>`))
+
+	team, duty, room := "Team "+tag, tag+"-desk@"+domain, tag+"@conference."+domain
+	at(n, "POST", "/operations/usergroup.add", m{"group": team, "users": []string{ben, dan}})
+	at(other, "POST", "/operations/user.details", m{"user": ben, "title": "Cardiologist", "department": team})
+	at(n, "POST", "/operations/duty.create", m{"duty": duty, "name": "Desk", "group": team})
+	at(other, "POST", "/operations/duty.take", m{"duty": duty, "users": []string{dan}})
+	at(n, "POST", "/operations/room.create", m{"room": room, "owner": ann})
+	at(other, "POST", "/operations/room.add-group", m{"room": room, "group": team})
+	as(other, ann, message(duty, tag+"-4", "a question"), `<presence to='`+room+`/Ann'><x xmlns='http://jabber.org/protocol/muc'/></presence>`,
+		`<message type='groupchat' to='`+room+`' id='rule'><body>Wash your hands</body><request xmlns='urn:muster:acknowledge:0'/></message>`)
+
 	at(n, "PATCH", "/users/"+dan, m{"im": false})
 	at(other, "DELETE", "/users/"+dan, nil)
 	at(n, "DELETE", "/users/"+dan, nil)
