@@ -238,6 +238,8 @@ func changesByDesign(table, key, stored, now string) bool {
 	switch table {
 	case "compliance.limits":
 		return key == "files.expiry" && now == "\n\ffiles.expiry" // the default of a year has become no limit
+	case "backups.attachments":
+		return now == stored+"\x20\x01" // Attachment.failing: the recorded repository does not exist here
 	case "files.files":
 		var before, after filespb.Row
 		if proto.Unmarshal([]byte(stored), &before) != nil || proto.Unmarshal([]byte(now), &after) != nil {
