@@ -90,7 +90,7 @@ func TestWireFormat(t *testing.T) {
 	}
 
 	b := (&Attach{User: bob}).Encode()
-	if flags := b[4*8+1+len(bob.String())+3]; flags != 0b1100 {
+	if flags := b[4*8+1+len(bob.String())+3]; flags != 0 {
 		t.Errorf("a login has the flags %b", flags)
 	}
 }

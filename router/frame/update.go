@@ -39,7 +39,6 @@ const (
 	OpPaused                  // answers KindPause: no update follows until the pause ends. N: the pause's number.
 	OpQueueLeft               // the session was resumed elsewhere without its queue, so this node must reroute that
 	OpWithdraw                // withdraws the resources that the client shows of the bare JID in Key, except those in the lines of Value
-	OpCopied                  // sent by release 1.9, and ignored
 )
 
 // KeepRecord in Item.N says that the item requires no write of the session record.

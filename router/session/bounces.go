@@ -83,8 +83,8 @@ func (s *Session) bounceConfirmed(p *stanza.Packet) bool {
 
 // bounced delivers the error reply to the client's message it.N, and makes sure that no home node gets that message again.
 //
-// A late reply is dropped, and the next home node processes the message again. A home node of an earlier release does
-// not wait for its reply to arrive. It may have stored later messages, so its late reply counts until the message is replayed.
+// A late reply is dropped, and the next home node processes the message again. An actor on this node does not wait for
+// its reply to arrive. It may have stored later messages, so its late reply counts until the message is replayed.
 func (s *Session) bounced(from Home, has updateLevel, it *frame.Item, batch Batch) {
 	awaited := it.M != 0
 	s.mu.Lock()

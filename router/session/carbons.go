@@ -4,34 +4,29 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"slices"
-	"time"
 
 	"muster/router/stanza"
 	"muster/router/wire"
 )
 
-// Carbon copies (XEP-0280) are not persisted, so they can be lost when the user's home node changes. Most of them can
-// be rebuilt, because the original is in the message archive. The session's node tracks which copies its client was
-// sent. The new home node rebuilds the missing ones from the archive, and the session's node drops any duplicates.
+// Carbon copies (XEP-0280) are not persisted, so they can be lost when the user's home node changes or the session's node
+// crashes. The session's node tracks which copies its client was sent, the home node rebuilds the missing ones from the
+// archive, and the session's node drops any duplicates (router/DESIGN.md, "Carbon copies").
 
 // CopiesAttr is the attach request attribute that holds the session's carbon copy state (Copies). It is never written
 // to the session record.
 const CopiesAttr = "copies"
 
-const (
-	recentCopies = 64               // how many delivered carbon copies a session remembers; more than a user's actor can have in flight
-	copyWindow   = 10 * time.Second // carbon copies sent this long before a change of home node may have been lost; longer than a failover takes
-)
+// recentCopies is how many delivered carbon copies a session remembers; more than a user's actor can have in flight.
+const recentCopies = 64
 
 // Copies tracks which carbon copies (XEP-0280) a client was sent. Messages are identified by their numbers in the
 // message log.
 type Copies struct {
-	Floor    uint64    // number of the newest message when tracking began; only later messages can need a carbon copy resent
-	Sent     uint64    // up to this message number, the client has a copy of everything that the user sent from other clients
-	Received uint64    // up to this message number, the client has everything addressed to the user's other clients, as a copy or the original
-	Recent   []uint64  // numbers of the copied messages most recently delivered to the client
-	Since    time.Time // a home node of release 1.8.0 or earlier looks for lost carbon copies from this time on, or from Missing
-	Missing  uint64    // lowest number of a message whose copy did not reach the client; resending starts there; 0 if none
+	Floor    uint64   // number of the newest message when tracking began; only later messages can need a carbon copy resent
+	Sent     uint64   // up to this message number, the client has a copy of everything that the user sent from other clients
+	Received uint64   // up to this message number, the client has everything addressed to the user's other clients, as a copy or the original
+	Recent   []uint64 // numbers of the copied messages most recently delivered to the client
 }
 
 // Has reports whether message number n is among those most recently delivered to the client.
@@ -54,21 +49,8 @@ func (c *Copies) add(n uint64, sent bool) {
 	c.Recent = append(c.Recent, n)
 }
 
-// interrupted returns a clone of the carbon copy state, for a session that is changing its home node or moving to
-// another node.
-//
-// Carbon copies sent just before such a change may be lost. The clone therefore asks the home node to check the recent
-// past (copyWindow), unless the Since field already gives a start time.
-func (c Copies) interrupted() Copies {
-	c.Recent = slices.Clone(c.Recent)
-	if c.Since.IsZero() {
-		c.Since = time.Now().Add(-copyWindow)
-	}
-	return c
-}
-
 func (c *Copies) appendTo(b []byte) []byte {
-	for _, n := range []uint64{c.Floor, c.Sent, c.Received, c.Missing, uint64(c.Since.UnixMilli()), uint64(len(c.Recent))} {
+	for _, n := range []uint64{c.Floor, c.Sent, c.Received, 0, 0, uint64(len(c.Recent))} { // two numbers are retired
 		b = binary.AppendUvarint(b, n)
 	}
 	last := uint64(0)
@@ -79,7 +61,8 @@ func (c *Copies) appendTo(b []byte) []byte {
 }
 
 func readCopies(r *wire.Reader) Copies {
-	c := Copies{Floor: r.Uvarint(), Sent: r.Uvarint(), Received: r.Uvarint(), Missing: r.Uvarint(), Since: time.UnixMilli(int64(r.Uvarint()))}
+	c := Copies{Floor: r.Uvarint(), Sent: r.Uvarint(), Received: r.Uvarint()}
+	_, _ = r.Uvarint(), r.Uvarint()
 	count, last := r.Uvarint(), uint64(0)
 	for r.Bad = r.Bad || count > recentCopies; count > 0 && !r.Bad; count-- {
 		last += r.Uvarint()
@@ -101,10 +84,7 @@ func (c *Copies) UnmarshalText(text []byte) error {
 	return nil
 }
 
-// attr encodes the carbon copy state for an attach request (CopiesAttr).
-//
-// A node of an older release may store this value and repeat it in a later request, when it is outdated. The value
-// therefore includes the request's number (generation), which ParseCopies checks.
+// attr encodes the carbon copy state for the attach request with that number (CopiesAttr).
 func (c Copies) attr(generation uint32) string {
 	return encodeAttr(c.appendTo(binary.AppendUvarint(nil, uint64(generation))))
 }
@@ -164,29 +144,16 @@ func (s *Session) hasCopy(n uint64) bool {
 	return s.copies.Has(n)
 }
 
-// confirmCopies notes the carbon copies among acknowledged stanzas. After a crash, the home node rebuilds the later ones.
+// confirmCopies notes the carbon copies among acknowledged stanzas, for the session's keeper. After a crash, the home node
+// rebuilds the later ones.
 func (s *Session) confirmCopies(ps []*stanza.Packet) {
 	for _, p := range ps {
 		if n, sent := s.copyOf(p); n != 0 {
 			s.mu.Lock()
 			position := s.copiesAcked.position(sent)
 			*position = max(*position, n)
-			s.copiesUnreported = true
+			s.acksUnreported = true
 			s.mu.Unlock()
 		}
 	}
-}
-
-// reportCopies returns the acknowledged carbon copies, for the session's keeper. The caller must hold the s.out mutex.
-func (s *Session) reportCopies() Copies {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	acked := &s.copiesAcked
-	outstanding := acked.Sent < s.copies.Sent || acked.Received < s.copies.Received
-	if !outstanding && s.state == attached && s.copy.reported != 0 && !s.t.node.IsIsolated() { // shortens the search of the archive
-		acked.Since = time.Now().Add(-copyWindow)
-	}
-
-	s.copiesUnreported = false
-	return *acked
 }

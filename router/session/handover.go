@@ -157,7 +157,8 @@ func (s *Session) transfer(paused uint64) *Transfer {
 	defer s.mu.Unlock()
 	tr.Claims = s.claims
 	tr.Positions = s.positions.encode()
-	tr.Copies = s.copies.interrupted()
+	tr.Copies = s.copies
+	tr.Copies.Recent = slices.Clone(s.copies.Recent)
 	tr.CopiesAcked = s.copiesAcked
 	if tr.Queue != nil {
 		tr.Requests = s.openRequests()

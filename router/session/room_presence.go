@@ -61,21 +61,21 @@ func (s *Session) advancePresence(room string, n uint64) {
 	}
 
 	s.unrecorded = true
-	s.presenceUnreported = true
+	s.acksUnreported = true
 }
 
 // maxReportBytes keeps an update within a frame. A session with more positions has no resumable record either.
 const maxReportBytes = 64 << 10
 
-// reportPresence returns the presence positions for the session's keeper. If it has them, and its copy is not being
-// replaced as a whole, the result is empty.
-func (s *Session) reportPresence(whole bool) string {
+// reportAcks returns the acknowledged carbon copies and the presence positions, for the session's keeper. If it has the
+// positions, and its copy is not being replaced as a whole, they are empty.
+func (s *Session) reportAcks(whole bool) (Copies, string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if !whole && !s.presenceUnreported {
-		return ""
+	if !whole && !s.acksUnreported {
+		return s.copiesAcked, ""
 	}
-	s.presenceUnreported = false
+	s.acksUnreported = false
 
 	var report positions
 	for key, n := range s.positions {
@@ -84,7 +84,7 @@ func (s *Session) reportPresence(whole bool) string {
 		}
 	}
 	if encoded := report.encode(); len(encoded) <= maxReportBytes {
-		return encoded
+		return s.copiesAcked, encoded
 	}
-	return ""
+	return s.copiesAcked, ""
 }

@@ -92,15 +92,14 @@ type resumable struct {
 
 // receipts says which messages the client has, so that they are neither lost nor repeated when a node fails.
 type receipts struct {
-	positions          positions // last acknowledged message of each joined room
-	unrecorded         bool      // the session record lacks the latest acknowledgements of room messages, or this node's new incarnation
-	checkpointQueued   bool
-	presenceUnreported bool   // the keeper lacks the latest presence positions
-	copiesUnreported   bool   // the keeper lacks the latest copiesAcked
-	copies             Copies // as queued
-	copiesAcked        Copies
-	overlap            overlap
-	remoteMessages     []uint64 // hashes of the latest ones from remote rooms; see repeatsRemote
+	positions        positions // last acknowledged message of each joined room
+	unrecorded       bool      // the session record lacks the latest acknowledgements of room messages, or this node's new incarnation
+	checkpointQueued bool
+	acksUnreported   bool   // the keeper lacks the latest presence positions or copiesAcked
+	copies           Copies // as queued
+	copiesAcked      Copies
+	overlap          overlap
+	remoteMessages   []uint64 // hashes of the latest ones from remote rooms; see repeatsRemote
 }
 
 // outbound is the state of the stanzas to the client.
@@ -152,7 +151,7 @@ func (t *Table) newSession(id uint64, user jid.JID, sink Sink, transport, remote
 		bound: make(chan error, 1), exempt: t.node.IsIsolated()}
 	s.counter, _ = sink.(Counter)
 	s.copies.Floor = t.node.LastStored()
-	s.copiesAcked = s.copies.interrupted()
+	s.copiesAcked.Floor = s.copies.Floor
 	return s
 }
 

@@ -1,9 +1,11 @@
 package session
 
 import (
+	"encoding/binary"
 	"encoding/json"
 	"fmt"
 	"math"
+	"reflect"
 	"slices"
 	"testing"
 	"time"
@@ -157,5 +159,19 @@ func TestOldCopiesAreCheckedRarelyAndStillExpire(t *testing.T) {
 	age(16)
 	if len(table.kept.byID) != 0 {
 		t.Error("the copy has outlived its session")
+	}
+}
+
+// TestCopiesOnTheWire: release 2.0 writes and expects two more numbers before the list, and reads a time from the second.
+func TestCopiesOnTheWire(t *testing.T) {
+	want := Copies{Floor: 1, Sent: 5, Received: 3, Recent: []uint64{3, 5}}
+	if got := want.appendTo(nil); !slices.Equal(got, []byte{1, 5, 3, 0, 0, 2, 3, 2}) {
+		t.Errorf("encoded as %v", got)
+	}
+
+	previous := binary.AppendUvarint([]byte{9, 1, 5, 3, 0}, 1_800_000_000_000)
+	got := ParseCopies(encodeAttr(append(previous, 2, 3, 2)), 9)
+	if !reflect.DeepEqual(got, &want) {
+		t.Errorf("decoded as %+v", got)
 	}
 }

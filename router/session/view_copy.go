@@ -137,7 +137,7 @@ func (s *Session) copyOutdated() bool {
 
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return s.copiesUnreported || s.presenceUnreported
+	return s.acksUnreported
 }
 
 // numbered returns the count at which the client has exactly the view. The caller must hold the s.out mutex.
@@ -229,7 +229,9 @@ func (s *Session) appendUpdates(updates []copyUpdate, to keeper) ([]copyUpdate, 
 	}
 	c.changes, c.state, c.queued = nil, copied, false
 
-	u := copyUpdate{session: s.id, claims: s.claims, replaces: whole, copies: s.reportCopies()}
+	u := copyUpdate{session: s.id, claims: s.claims, replaces: whole}
+	var positions string
+	u.copies, positions = s.reportAcks(whole)
 	for len(entries) > entriesPerUpdate {
 		u.entries, u.partial = entries[:entriesPerUpdate], whole
 		updates = append(updates, u)
@@ -237,7 +239,7 @@ func (s *Session) appendUpdates(updates []copyUpdate, to keeper) ([]copyUpdate, 
 	}
 
 	u.entries, u.partial = entries, false
-	u.positions = s.reportPresence(whole)
+	u.positions = positions
 	if count, ok := s.numbered(); ok {
 		c.reported = count
 		u.report = &viewReport{count, s.view.digest()}
