@@ -17,12 +17,9 @@ func (s *Server) issueResumeID(session uint64, who jid.JID) string {
 	return newResumeID(s.accountKey(who), session, who)
 }
 
-// readResumeID also accepts an ID that is bound to the JID alone: its session began below cluster version 7.
+// readResumeID returns the session and the record key of an ID that was issued to the JID's present account.
 func (s *Server) readResumeID(id string, who jid.JID) (session uint64, random []byte, ok bool) {
-	if session, random, ok = parseResumeID(s.accountKey(who), id, who); ok {
-		return session, random, true
-	}
-	return parseResumeID(s.o.Key, id, who)
+	return parseResumeID(s.accountKey(who), id, who)
 }
 
 func (s *Server) accountKey(who jid.JID) []byte {

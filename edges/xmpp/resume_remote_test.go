@@ -20,7 +20,7 @@ func elsewhere(t *testing.T, wait time.Duration, resume func(ctx context.Context
 	f = start(t)
 	f.srv.resumeWait = wait
 	f.router.resume = resume
-	return f, newResumeID(testKey, 77, jid.MustParse("alice@example.com"))
+	return f, f.srv.issueResumeID(77, jid.MustParse("alice@example.com"))
 }
 
 // takeOver is what the router gives for the session when it can be had.
@@ -266,7 +266,7 @@ func TestRevokedDuringAnAbandonedResumption(t *testing.T) {
 	}
 
 	c := f.returning("alice")
-	c.Send(resumeElement(newResumeID(testKey, 77, jid.MustParse("alice@"+testDomain)), 0))
+	c.Send(resumeElement(f.srv.issueResumeID(77, jid.MustParse("alice@"+testDomain)), 0))
 	c.Expect(`^<stream:error><resource-constraint `)
 
 	sha256, sha1 := verifiers(t, "another password", 2)

@@ -144,7 +144,7 @@ func TestResumeRefused(t *testing.T) {
 	}{
 		{"unknown id", "alice", "nonsense", "0", `<failed xmlns='urn:xmpp:sm:3'><item-not-found xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></failed>`},
 		{"another user", "bob", id, "0", `<failed xmlns='urn:xmpp:sm:3'><item-not-found `},
-		{"another node's id", "alice", newResumeID(testKey, 2, jid.MustParse("alice@example.com")), "0", `<failed xmlns='urn:xmpp:sm:3'><item-not-found `},
+		{"another node's id", "alice", f.srv.issueResumeID(2, jid.MustParse("alice@example.com")), "0", `<failed xmlns='urn:xmpp:sm:3'><item-not-found `},
 		{"no count", "alice", id, "x", `<failed xmlns='urn:xmpp:sm:3'><bad-request `},
 	} {
 		t.Run(tt.name, func(t *testing.T) {
