@@ -53,8 +53,8 @@ func restStatus(c pwsapi.Code) int {
 	return http.StatusBadRequest
 }
 
-// restError returns Cisco's form of an error. It repeats the code and message without a namespace, where clients
-// written for release 1.5 read them.
+// restError returns Cisco's form of an error. It repeats the code and message without a namespace, as docs/formats.md
+// promises.
 func restError(e *pwsapi.Error) *xmltree.Element {
 	out := ciscoError(e)
 	for _, child := range errorElement(e).Children {
