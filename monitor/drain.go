@@ -43,13 +43,9 @@ func (t Topology) RefusesClients() bool {
 	return !t.Reports[t.Self].State.Ready && !t.CanTakeClientsOf(t.Self)
 }
 
-// CanTakeClientsOf reports whether another node can accept the clients of the given node. Nodes of earlier releases do
-// not report readiness, so they qualify if they are running.
+// CanTakeClientsOf reports whether another node can accept the clients of the given node.
 func (t Topology) CanTakeClientsOf(id uint32) bool {
-	return slices.ContainsFunc(t.Nodes, func(n cluster.Node) bool {
-		r, reports := t.Reports[n.ID]
-		return n.ID != id && (r.State.Ready || !reports && n.Up && !n.Witness && t.running(n.ID))
-	})
+	return slices.ContainsFunc(t.Nodes, func(n cluster.Node) bool { return n.ID != id && t.Reports[n.ID].State.Ready })
 }
 
 // AwaitsReadiness reports whether no other node can take this node's clients now, but one may soon, for example after an

@@ -88,17 +88,6 @@ func TestRebalancer(t *testing.T) {
 	}
 }
 
-func TestEarlierReleaseTakesClients(t *testing.T) {
-	topology := loaded(1000, 0)
-	delete(topology.Reports, 2)
-	for _, answers := range []bool{false, true} {
-		topology.Reports[1] = Report{Node: 1, Links: map[uint32]heartbeat.Link{2: {Answers: answers}}}
-		if got := topology.CanTakeClientsOf(1); got != answers {
-			t.Errorf("it answers: %v; it takes clients: %v", answers, got)
-		}
-	}
-}
-
 func TestRebalancingOutlastsAnUnreadyTarget(t *testing.T) {
 	var b Rebalancer
 	topology := loaded(1400, 1500, 100)

@@ -77,15 +77,6 @@ func TestSlowNodeKeepsItsClients(t *testing.T) {
 	}
 }
 
-func TestSlowNodeMayLagLonger(t *testing.T) {
-	for lag, want := range map[time.Duration]string{3 * BehindLag: "", 4 * BehindLag: CauseBehind} {
-		view := Topology{Reports: map[uint32]Report{2: {Patience: 4, State: NodeState{Behind: "behind", Lag: lag}}}}
-		if got := view.unfit(2); got != want {
-			t.Errorf("with a lag of %v: %q", lag, got)
-		}
-	}
-}
-
 func TestSlowLeaderIsNotLedElsewhere(t *testing.T) {
 	for leader, want := range map[uint32]bool{0: false, 1: false, 2: true, 3: true} {
 		other := NodeState{Ready: true}

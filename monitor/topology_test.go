@@ -64,7 +64,6 @@ func TestWhoIsDeclaredDown(t *testing.T) {
 			m.cut(2, 3, broken)
 			m.state(2, func(s *NodeState) { s.Behind, s.Excused = "copying", true })
 		}, "n2: broken link"},
-		{"an earlier release stays", func(m *mesh) { m.cut(2, 3, broken); delete(m.Reports, 3) }, "n2: broken link"},
 		{"the one without a backup stays", func(m *mesh) {
 			m.cut(2, 3, broken)
 			m.Stranded = func(serving []uint32) int { return flag(!slices.Contains(serving, 3)) }

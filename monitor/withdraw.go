@@ -2,7 +2,6 @@ package monitor
 
 import (
 	"slices"
-	"time"
 
 	"muster/fsm/cluster"
 )
@@ -93,7 +92,7 @@ func (t Topology) unfit(id uint32) string {
 		return CauseStalled
 	case s.Clock.State == ClockWrong:
 		return CauseClock
-	case s.Behind != "" && !s.Excused && s.Lag >= BehindLag*time.Duration(t.Reports[id].Patience): // release 1.7 reports no excuse
+	case s.Behind != "" && !s.Excused:
 		return CauseBehind
 	}
 	return ""
@@ -116,12 +115,11 @@ type servingSet struct {
 	nodes    []uint32
 	stranded int // number of users that no node in the set would serve
 	open     int // number of nodes in the set that accept clients and are not behind
-	legacy   int // number of nodes too old to send heartbeat reports; declaring such a node down does not help, as it returns at once
 	homes    int // number of nodes in the set that are not failed over
 }
 
 func (s servingSet) rank() []int {
-	return []int{s.stranded, -s.open, -len(s.nodes), -s.legacy, -s.homes}
+	return []int{s.stranded, -s.open, -len(s.nodes), -s.homes}
 }
 
 // bestSet chooses the nodes that should stay in service if the given node is the Raft leader. The candidates are the
@@ -170,9 +168,6 @@ func (t Topology) setOf(nodes []cluster.Node, mask int) (s servingSet) {
 			continue
 		}
 		s.nodes = append(s.nodes, n.ID)
-		if _, reports := t.Reports[n.ID]; !reports {
-			s.legacy++
-		}
 		if t.Reports[n.ID].State.open() {
 			s.open++
 		}
