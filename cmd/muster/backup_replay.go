@@ -69,7 +69,7 @@ func printAllChanges(w io.Writer, all []backup.Undone) error {
 		return nil
 	}
 
-	fmt.Fprint(w, "\nAll undone changes, apart from any revocations that were applied again:\n")
+	fmt.Fprint(w, "\nAll undone changes, apart from any revocations that were applied again; repeat those that must stay in force:\n")
 	t := newTable(w, "TIME", "SUBJECT", "CHANGE", "BY")
 	for _, u := range all {
 		lines := wrapSubject(u.Subject)
@@ -108,7 +108,7 @@ func printUndone(w io.Writer, r *backup.Report) error {
 	if l := r.Log; l != nil {
 		known = l.UndoneUntil
 		if err := errors.Join(printChanges(w, "Later revocations that were applied again; to undo them too, restore with --undo-revocations", l.Undone, true),
-			printChanges(w, "Undone revocations, legal holds and settings; repeat those that must stay in force", l.Undone, false),
+			printChanges(w, "Undone revocations; repeat those that must stay in force", l.Undone, false),
 			printAllChanges(w, l.Changes)); err != nil {
 			return err
 		}

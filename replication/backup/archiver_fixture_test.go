@@ -42,7 +42,6 @@ var (
 		Message: func(s fsm.Store) (*fsm.Machine, error) {
 			return fsm.New(s, log.Message, cluster.MessageModule(), rowModule(testMessages, log.MessagePut, log.MessagePurge, log.PastPut))
 		},
-		Undone:  func(_ fsm.Reader, c fsm.Change) (string, string) { return string(c.Key), "changed" },
 		Counted: []Counted{{"users", testUsers}, {"messages", testMessages}},
 	}
 )

@@ -30,7 +30,7 @@ func TestRestorePointsIgnoreEntryClocks(t *testing.T) {
 	h.commit(controlLog, &log.Entry{Kind: log.UserCreate, Time: h.now.Add(-time.Hour)})
 	second := h.work()
 	h.segments(2)
-	if r := h.expect(h.first, first, 1, 2); r.Estimated || len(r.Undone) != 4 || len(r.Changes) != 1 ||
+	if r := h.expect(h.first, first, 1, 2); r.Estimated || len(r.Undone) != 0 || len(r.Changes) != 1 ||
 		r.Changes[0].Change != "user.create (4 log entries)" || !r.Until.Equal(first) || !r.UndoneUntil.Equal(h.now) {
 		t.Errorf("report: %+v", r)
 	}

@@ -36,9 +36,6 @@ type Machines struct {
 	// Adopt returns the entries to append after the cluster.init entry of a restored control log. The control argument
 	// reads the backed-up state. Adopt may add items to r.NotRestored.
 	Adopt func(control fsm.Reader, r *Report) []*log.Entry
-	// Undone describes a later change to the control log's state for the report's summary. An empty change is not
-	// listed there. It may be nil.
-	Undone func(restored fsm.Reader, c fsm.Change) (subject, change string)
 	// Reads reports whether an audited operation is known to change nothing, so that a restore cannot undo it. It may be nil.
 	Reads func(operation string) bool
 	// Counted lists the tables whose row counts Verify and Restore report, with a display name for each.

@@ -18,11 +18,10 @@ const revocationsPerRecord = 500
 // laterChanges follows the control log past the restored time. It collects the revocations, which the restore repeats,
 // and lists them with all other changes.
 type laterChanges struct {
-	machine  *fsm.Machine
-	repeats  bool
-	describe func(fsm.Reader, fsm.Change) (subject, change string) // Machines.Undone
-	changes  []fsm.Change                                          // of the record that was applied last
-	jids     user.RestoredJIDs
+	machine *fsm.Machine
+	repeats bool
+	changes []fsm.Change // of the record that was applied last
+	jids    user.RestoredJIDs
 
 	revocations []*log.Entry
 	summary     []Undone
@@ -33,7 +32,7 @@ type laterChanges struct {
 
 func watchLaterChanges(control *fsm.Machine, machines Machines, repeats bool) *laterChanges {
 	l := &laterChanges{machine: control, repeats: repeats, jids: user.RestoredJIDs{}, listed: map[[2]string]bool{},
-		last: map[string]string{}, describe: machines.Undone, undone: newUndoneList(machines.Reads)}
+		last: map[string]string{}, undone: newUndoneList(machines.Reads)}
 	control.OnApply(func(_ uint64, changes []fsm.Change) { l.changes = changes })
 	return l
 }
@@ -57,7 +56,7 @@ func (l *laterChanges) observe(restored fsm.Reader, entries []*log.Entry, result
 	l.jids.Follow(l.machine, l.changes)
 	history, repeated := fsm.History{Restored: restored, Later: l.machine, JID: l.jids.Of}, map[string]bool{}
 	for _, c := range l.changes {
-		for _, r := range l.effectsOf(history, c) {
+		for _, r := range l.machine.Revocations(history, c) {
 			if l.revoke(at, r) && r.Change != "" {
 				repeated[r.Subject] = true
 				for name := range strings.SplitSeq(r.Subject, ", ") { // it may list several users
@@ -79,18 +78,6 @@ func (l *laterChanges) observe(restored fsm.Reader, entries []*log.Entry, result
 		l.undone.addAudit(event)
 	}
 	return nil
-}
-
-// effectsOf returns the revocations that a change has made, and its line in the summary unless the restore repeats it.
-func (l *laterChanges) effectsOf(h fsm.History, c fsm.Change) []fsm.Revocation {
-	all := l.machine.Revocations(h, c)
-	repeated := l.repeats && slices.ContainsFunc(all, func(r fsm.Revocation) bool { return len(r.Entries) > 0 })
-	if l.describe == nil || repeated && c.Table != user.Table { // a purged account does come back
-		return all
-	}
-
-	subject, change := l.describe(h.Restored, c)
-	return append(all, fsm.Revocation{Subject: subject, Change: change})
 }
 
 // namesOf returns the users and the changed keys that an entry names.

@@ -39,7 +39,7 @@ type LogReport struct {
 	Lacks    string    `json:"lacks,omitempty"`
 	Archived time.Time `json:"archived,omitzero"`
 
-	Undone      []Undone  `json:"undone,omitempty"`  // the later revocations, and a summary of the other changes that affect access
+	Undone      []Undone  `json:"undone,omitempty"`  // the later revocations
 	Changes     []Undone  `json:"changes,omitempty"` // every later change, by its audit entry or log entry
 	UndoneUntil time.Time `json:"undone_until"`      // end of the period that both lists cover; later changes are unknown
 	Problem     string    `json:"problem,omitempty"` // error that stopped the reading of records after the restored time, so the lists may be incomplete

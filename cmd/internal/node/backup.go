@@ -28,7 +28,6 @@ func BackupMachines() backup.Machines {
 		Message: func(s fsm.Store) (*fsm.Machine, error) { return fsm.New(s, log.Message, modules.Message()...) },
 		Cleanup: forgetSessions,
 		Adopt:   adoptBackup,
-		Undone:  undoneChange,
 		Reads:   func(name string) bool { return readOperations()[name] },
 		Uploads: backupUploads(),
 		Counted: []backup.Counted{

@@ -73,8 +73,7 @@ func TestPointInTimeRestore(t *testing.T) {
 		if !user.Exists(l.State(), labUser.String()) || !l.serves(file, "signed")() {
 			t.Errorf("the user or the file is not restored: %+v", report.UploadReport)
 		}
-		for _, want := range []string{"lea@x.test the account was deleted", "robot the API token was revoked", "case the legal hold was placed on bob@x.test",
-			"ci-bot@x.test the bot's token was revoked"} {
+		for _, want := range []string{"robot the API token was revoked", "ci-bot@x.test the bot's token was revoked"} {
 			if !strings.Contains(fmt.Sprint(report.Log.Undone), want) {
 				t.Errorf("%q is not in %v", want, report.Log.Undone)
 			}
@@ -82,12 +81,6 @@ func TestPointInTimeRestore(t *testing.T) {
 		for _, want := range []string{"lea@x.test user.delete", "case bob@x.test compliance.hold"} {
 			if !strings.Contains(fmt.Sprint(report.Log.Changes), want) {
 				t.Errorf("%q is not in %v", want, report.Log.Changes)
-			}
-		}
-		tables := l.rows()
-		for name := range undoneRows {
-			if tables[name] == nil {
-				t.Errorf("undoneRows names the unknown table %s", name)
 			}
 		}
 	})
