@@ -6,19 +6,16 @@ import (
 )
 
 // forwardedFault rebuilds a state machine error from the leader's response to a forwarded proposal, which has only the
-// error's code and text. It recovers the Reason field by matching the text against fault.Refusals. Both the displayed
-// and the stored wording are tried, because a leader on an earlier release sends the stored one.
+// error's code and text. It recovers the Reason field by matching the text against fault.Refusals.
 func forwardedFault(code fault.Code, text string) error {
 	f := fault.New(code, "log.propose", "", text)
 	for _, r := range fault.Refusals {
 		if r.Reason == "" {
 			continue
 		}
-		for _, wording := range []string{r.Shown, r.Stored} {
-			if _, ok := phrase.Compile(wording).Match(text); ok {
-				f.Reason = r.Reason
-				return f
-			}
+		if _, ok := phrase.Compile(r.Shown).Match(text); ok {
+			f.Reason = r.Reason
+			break
 		}
 	}
 	return f

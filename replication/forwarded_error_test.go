@@ -14,15 +14,13 @@ func TestForwardedResultKeepsReason(t *testing.T) {
 		"the node is full":                         fault.NodeFull,
 		"the node exists already":                  "",
 	} {
-		stored := fault.New(fault.Conflict, "pubsub.publish", "", text)
-		for _, sent := range []error{stored, fault.Reword(stored)} {
-			got, err := decodeApplied(encodeApplied(applied{results: []fsm.Result{{Err: sent}}}))
-			if err != nil {
-				t.Fatal(err)
-			}
-			if reason := fault.ReasonOf(got.results[0].Err); reason != want {
-				t.Errorf("%v: the reason is %q, want %q", sent, reason, want)
-			}
+		sent := fault.Reword(fault.New(fault.Conflict, "pubsub.publish", "", text))
+		got, err := decodeApplied(encodeApplied(applied{results: []fsm.Result{{Err: sent}}}))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if reason := fault.ReasonOf(got.results[0].Err); reason != want {
+			t.Errorf("%v: the reason is %q, want %q", sent, reason, want)
 		}
 	}
 }
