@@ -9,8 +9,6 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
-
-	"muster/internal/fault"
 )
 
 // catchUpTransport brings a follower that is far behind up to date (DESIGN.md, "Catching up").
@@ -78,9 +76,6 @@ func (t catchUpTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAd
 	g, node := t.g, nodeOf(id)
 	<-t.running
 	s, err := g.followerState(node)
-	if fault.Is(err, fault.NotSupported) { // the follower runs an older release, which accepts a snapshot only inside the InstallSnapshot RPC
-		return t.rollbackGuard.InstallSnapshot(id, target, req, resp, pacedReader{data, func(n int) error { return g.pace(g.ctx, node, req.LastLogIndex, n) }})
-	}
 	if stream, ok := data.(io.Closer); ok {
 		_ = stream.Close() // the snapshot that the Raft library opened is not read here; closing it allows its deletion
 	}
@@ -120,13 +115,10 @@ func (t catchUpTransport) InstallSnapshot(id raft.ServerID, target raft.ServerAd
 func (t catchUpTransport) installStaged(id raft.ServerID, m *snapMeta, req raft.InstallSnapshotRequest, resp *raft.InstallSnapshotResponse) error {
 	t.g.stopSending(nodeOf(id))
 	t.g.retention.holdForTransfer(nodeOf(id), m.Index)
-	var stream bytes.Buffer
-	if err := pack(&stream, nil, "", &streamHeader{Version: stagedVersion, ID: m.ID}); err != nil {
-		return err
-	}
-	req.LastLogIndex, req.LastLogTerm, req.Size = m.Index, m.Term, int64(stream.Len())
+	ref := encodeSnapRef(m.ID)
+	req.LastLogIndex, req.LastLogTerm, req.Size = m.Index, m.Term, int64(len(ref))
 	req.Configuration, req.ConfigurationIndex = raft.EncodeConfiguration(m.Configuration), m.ConfigurationIndex
-	return t.rollbackGuard.InstallSnapshot(id, raft.ServerAddress(id), &req, resp, &stream)
+	return t.rollbackGuard.InstallSnapshot(id, raft.ServerAddress(id), &req, resp, bytes.NewReader(ref))
 }
 
 var errNewerSnapshot = errors.New("the follower is past this snapshot; replication continues from the latest one")

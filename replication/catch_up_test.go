@@ -163,22 +163,6 @@ func TestTransferChecksFreeSpaceFirst(t *testing.T) {
 	})
 }
 
-// TestSlowStreamToAnEarlierRelease also covers receiving from one, since both use the library's stream.
-func TestSlowStreamToAnEarlierRelease(t *testing.T) {
-	bubble(t, func(t *testing.T) {
-		r := newCatchUpRig(t, Limits{LogBudget: 1 << 20, TransferRate: 1})
-		r.fillArchive()
-		late := r.add(4)
-		late.Handle(catchUpRPC, nil)
-		r.until("the stream", time.Minute, func() bool { return late.Status().Copied > 100_000 })
-		if late.staging.state().Staged != nil {
-			t.Error("the snapshot is staged")
-		}
-		r.write(10)
-		r.caughtUp(late, 1)
-	})
-}
-
 func TestLongInstallation(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		r := newCatchUpRig(t, Limits{LogBudget: 1 << 20})

@@ -137,12 +137,12 @@ func (c *checkpoint) Release() {
 // Restore implements raft.FSM. It reads only the stream's header, which identifies a snapshot on the local disk, and
 // uses that snapshot's files directly to avoid another copy.
 func (a adapter) Restore(rc io.ReadCloser) error {
-	h, err := readHeader(rc)
+	id, err := readSnapRef(rc)
 	if err != nil {
 		return err
 	}
 	defer a.g.staging.drop() // delete the received files even if the restore fails, so that the leader sends a new copy
-	meta, err := a.g.restore(h.ID)
+	meta, err := a.g.restore(id)
 	if err != nil {
 		return err
 	}

@@ -196,7 +196,7 @@ func (g *Group) checkStores() (err error) {
 		return err
 	}
 	g.staging = openStaging(g.cfg.FS, g.cfg.FS.PathJoin(g.cfg.Dir, stagingDir), &g.snaps.meter)
-	g.snaps.checkSpace, g.snaps.staging = g.checkSnapshotSpace, g.staging
+	g.snaps.staging = g.staging
 	g.watermarks = openWatermarks(g.cfg.FS, g.cfg.Dir)
 	found, err := g.log.scanFrom(g.openRetention(), g.snaps.covered())
 	if err != nil {
@@ -266,11 +266,6 @@ const maxPool = 2
 // while a request is in flight, so the next one holds up to maxAppend.
 const noPipeline = 1
 
-// streamTimeoutBytes scales the Raft library's timeout for sending a snapshot to a node that runs an older release. The
-// library allows one Timing.RPC per this many bytes. With its default of 256 KiB, every transfer slower than 51 KiB/s
-// would time out.
-const streamTimeoutBytes = 16 << 10
-
 // start runs Raft and the group's own loops.
 func (g *Group) start() error {
 	var err error
@@ -287,7 +282,6 @@ func (g *Group) start() error {
 	g.trans = newTrackingTransport(g.opened, g.ctx.Done(), raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: g.layer, MaxPool: maxPool, Timeout: g.cfg.Timing.RPC, Logger: rc.Logger, MsgpackUseNewTimeFormat: true,
 		MaxRPCsInFlight: noPipeline}))
-	g.trans.TimeoutScale = streamTimeoutBytes
 	g.rpc = newRPCPeers(g.cfg.Mesh, rpcStream(g.cfg.Name)) // before Raft starts, because its first election uses these RPCs
 	if g.raft, err = raft.NewRaft(rc, adapter{g}, trackingLog{g.cached, g.trans}, candidacyGuard{&orderedVotes{StableStore: g.log}, g}, g.snaps, catchUpTransport{rollbackGuard{voteTransport{g.trans, rc.LocalID}, g}}); err != nil {
 		g.rpc.close()

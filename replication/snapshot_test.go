@@ -108,125 +108,58 @@ func TestLostStateComesBackFromTheSnapshot(t *testing.T) {
 	})
 }
 
-// packed returns a snapshot folder's stream and its header.
-func packed(t testing.TB, files map[string]string) ([]byte, *streamHeader) {
-	fs := vfs.NewMem()
-	_ = fs.MkdirAll("from", 0o700)
-	h := &streamHeader{Version: streamVersion, ID: "1-2-3", StateIndex: 7}
-	for name, text := range files {
-		f, err := fs.Create("from/"+name, "test")
-		if err != nil {
-			t.Fatal(err)
-		}
-		_, _ = f.Write([]byte(text))
-		_ = f.Close()
-		h.Files = append(h.Files, snapFile{name, int64(len(text))})
-	}
-	var b bytes.Buffer
-	if err := pack(&b, fs, "from", h); err != nil {
-		t.Fatal(err)
-	}
-	return b.Bytes(), h
+// The reference to the snapshot 1-2-3, as release 2.0 sends it.
+func snapRefOfPreviousRelease() []byte {
+	b := bytes.NewBufferString("MUSTERS\x01")
+	_ = writeFrame(b, []byte(`{"version":2,"id":"1-2-3","state_index":0,"files":null}`))
+	return b.Bytes()
 }
 
-var sampleFiles = map[string]string{"000001.sst": strings.Repeat("table", 100_000), "CURRENT": "x", "empty": "", "MANIFEST-000001": strings.Repeat("m", chunkSize)}
-
-func unpackAll(stream []byte, step int) (*unpacker, *vfs.MemFS, error) {
-	fs := vfs.NewMem()
-	_ = fs.MkdirAll("to", 0o700)
-	u := &unpacker{fs: fs, dir: "to"}
-	defer u.abort()
-	for len(stream) > 0 {
-		n := min(step, len(stream))
-		if _, err := u.Write(stream[:n]); err != nil {
-			return u, fs, err
+func TestSnapshotReference(t *testing.T) {
+	for _, ref := range [][]byte{encodeSnapRef("1-2-3"), snapRefOfPreviousRelease()} {
+		if id, err := readSnapRef(bytes.NewReader(ref)); err != nil || id != "1-2-3" {
+			t.Errorf("%q names %q: %v", ref, id, err)
 		}
-		stream = stream[n:]
-	}
-	return u, fs, u.done()
-}
-
-func TestSnapshotStream(t *testing.T) {
-	stream, h := packed(t, sampleFiles)
-	if int64(len(stream)) != h.size() {
-		t.Errorf("the stream has %d bytes, its size was announced as %d", len(stream), h.size())
-	}
-	for _, step := range []int{997, 1 << 20} {
-		u, fs, err := unpackAll(stream, step)
-		if err != nil {
-			t.Fatalf("in steps of %d: %v", step, err)
-		}
-		if u.header.ID != h.ID || u.header.StateIndex != 7 {
-			t.Errorf("header %+v", u.header)
-		}
-		for name, want := range sampleFiles {
-			f, err := fs.Open("to/" + name)
-			if err != nil {
-				t.Fatal(err)
+		for i := range ref {
+			bad := bytes.Clone(ref)
+			bad[i] ^= 0x40
+			if _, err := readSnapRef(bytes.NewReader(bad)); err == nil {
+				t.Fatalf("a changed byte at %d of %d was not noticed", i, len(ref))
 			}
-			got, _ := io.ReadAll(f)
-			_ = f.Close()
-			if string(got) != want {
-				t.Errorf("%s came through with %d bytes, want %d", name, len(got), len(want))
+			if _, err := readSnapRef(bytes.NewReader(ref[:i])); err == nil {
+				t.Fatalf("a stream cut at %d was not noticed", i)
 			}
 		}
 	}
-	if got, err := readHeader(bytes.NewReader(stream)); err != nil || got.ID != h.ID {
-		t.Errorf("readHeader: %+v, %v", got, err)
+
+	other := bytes.NewBufferString(snapRefMagic)
+	_ = writeFrame(other, []byte(`{"version":3,"id":"1-2-3"}`))
+	if _, err := readSnapRef(other); err == nil {
+		t.Error("another version was taken")
 	}
 }
 
-func TestDamagedStreamIsRefused(t *testing.T) {
-	stream, _ := packed(t, map[string]string{"a.sst": "0123456789", "b": "xyz"})
-	for i := range stream {
-		bad := bytes.Clone(stream)
-		bad[i] ^= 0x40
-		if _, _, err := unpackAll(bad, len(bad)); err == nil {
-			t.Fatalf("a changed byte at %d of %d was not noticed", i, len(stream))
-		}
-		if _, _, err := unpackAll(stream[:i], len(stream)); err == nil {
-			t.Fatalf("a stream cut at %d was not noticed", i)
-		}
-	}
-	if _, _, err := unpackAll(append(bytes.Clone(stream), 1, 2, 3, 4, 5, 6, 7, 8, 9), 1<<20); err == nil {
-		t.Error("a stream with something behind it was not noticed")
+func TestStreamWithFilesIsRefused(t *testing.T) {
+	s, _ := openSnapStore(vfs.NewMem(), "snaps", testLogger())
+	sink, _ := s.Create(1, 10, 2, raft.Configuration{}, 1, nil)
+	_, err := sink.Write(make([]byte, 32<<10))
+
+	var status Status
+	s.meter.report(&status)
+	if err == nil || !strings.Contains(status.Copying(), "stop all nodes, install this release") {
+		t.Errorf("error %v, status %q", err, status.Copying())
 	}
 }
 
 func TestBadFileNamesAreRefused(t *testing.T) {
 	for _, name := range []string{"../evil", "a/b", "..", ".", "", "a\x00b", strings.Repeat("x", 200), "/etc/passwd"} {
-		h := &streamHeader{Version: streamVersion, Files: []snapFile{{name, 1}}}
-		if _, err := decodeHeader(h.encode()); err == nil {
+		if checkFiles([]snapFile{{name, 1}}) == nil {
 			t.Errorf("the file name %q was taken", name)
 		}
 	}
-	twice := &streamHeader{Version: streamVersion, Files: []snapFile{{"a", 1}, {"a", 1}}}
-	if _, err := decodeHeader(twice.encode()); err == nil {
+	if checkFiles([]snapFile{{"a", 1}, {"a", 1}}) == nil {
 		t.Error("a file twice was taken")
 	}
-	other := &streamHeader{Version: 3}
-	if _, err := decodeHeader(other.encode()); err == nil {
-		t.Error("another version was taken")
-	}
-}
-
-func FuzzUnpack(f *testing.F) {
-	stream, _ := packed(f, map[string]string{"a.sst": "0123456789", "b": ""})
-	f.Add(stream)
-	f.Add(stream[:20])
-	f.Add([]byte(streamMagic))
-	f.Fuzz(func(t *testing.T, b []byte) {
-		u, fs, err := unpackAll(b, 7)
-		if err != nil {
-			return
-		}
-		for _, file := range u.header.Files {
-			st, err := fs.Stat("to/" + file.Name)
-			if err != nil || st.Size() != file.Size {
-				t.Errorf("accepted, but %q is not whole: %v", file.Name, err)
-			}
-		}
-	})
 }
 
 func FuzzSnapshotMeta(f *testing.F) {
@@ -240,39 +173,54 @@ func FuzzSnapshotMeta(f *testing.F) {
 	})
 }
 
+// beginSnapshot returns an unfinished snapshot with one file.
+func beginSnapshot(t *testing.T, s *snapStore, index uint64) *snapSink {
+	sink, err := s.Create(1, index, 2, raft.Configuration{}, 1, nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = s.fs.MkdirAll("checkpoint", 0o700)
+	f, err := s.fs.Create("checkpoint/CURRENT", "test")
+	if err != nil {
+		t.Fatal(err)
+	}
+	_ = f.Close()
+
+	k := sink.(*snapSink)
+	if err := k.adopt("checkpoint", index); err != nil {
+		t.Fatal(err)
+	}
+	return k
+}
+
 func TestUnfinishedSnapshotsAreSwept(t *testing.T) {
 	fs := vfs.NewMem()
 	s, err := openSnapStore(fs, "snaps", testLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
-	stream, h := packed(t, sampleFiles)
 	sink, err := s.Create(1, 10, 2, raft.Configuration{}, 1, nil)
 	if err != nil {
 		t.Fatal(err)
 	}
-	if _, err := sink.Write(stream[:len(stream)/2]); err != nil {
+	if _, err := sink.Write(encodeSnapRef("1-2-3")[:12]); err != nil {
 		t.Fatal(err)
 	}
 	if err := sink.Close(); err == nil {
 		t.Error("half a snapshot was kept")
 	}
-	half, _ := s.Create(1, 11, 2, raft.Configuration{}, 1, nil)
-	_, _ = half.Write(stream[:len(stream)/2]) // and the process dies here
-	whole, _ := s.Create(1, 12, 2, raft.Configuration{}, 1, nil)
-	if _, err := whole.Write(stream); err != nil {
+	beginSnapshot(t, s, 11) // and the process dies here
+	if err := beginSnapshot(t, s, 12).Close(); err != nil {
 		t.Fatal(err)
 	}
-	if err := whole.Close(); err != nil {
-		t.Fatal(err)
-	}
+
 	s, err = openSnapStore(fs, "snaps", testLogger())
 	if err != nil {
 		t.Fatal(err)
 	}
 	list, _ := s.List()
 	names, _ := fs.List("snaps")
-	if len(list) != 1 || list[0].Index != 12 || list[0].Size != h.size()+int64(len(list[0].ID)-len(h.ID)) || len(names) != 1 {
+	if len(list) != 1 || list[0].Index != 12 || len(names) != 1 {
 		t.Errorf("after a restart there are %+v, files %q", list, names)
 	}
 }
@@ -280,10 +228,8 @@ func TestUnfinishedSnapshotsAreSwept(t *testing.T) {
 func TestReadSnapshotIsKeptUntilReleased(t *testing.T) {
 	fs := vfs.NewMem()
 	s, _ := openSnapStore(fs, "snaps", testLogger())
-	stream, _ := packed(t, sampleFiles)
 	add := func(index uint64) string {
-		k, _ := s.Create(1, index, 1, raft.Configuration{}, 1, nil)
-		_, _ = k.Write(stream)
+		k := beginSnapshot(t, s, index)
 		if err := k.Close(); err != nil {
 			t.Fatal(err)
 		}
@@ -296,16 +242,13 @@ func TestReadSnapshotIsKeptUntilReleased(t *testing.T) {
 	}
 	add(2)
 	n, err := io.Copy(io.Discard, rc)
-	if err != nil || n != meta.Size {
-		t.Errorf("read %d of %d bytes of a replaced snapshot: %v", n, meta.Size, err)
+	if names, _ := fs.List("snaps"); err != nil || n != meta.Size || len(names) != 2 {
+		t.Errorf("read %d of %d bytes of a replaced snapshot: %v; files %q", n, meta.Size, err, names)
 	}
-	for end := time.Now().Add(2 * time.Minute); ; time.Sleep(time.Millisecond) {
-		if names, _ := fs.List("snaps"); len(names) == 1 {
-			break
-		}
-		if time.Now().After(end) {
-			t.Fatal("the replaced snapshot is never removed")
-		}
+
+	_ = rc.Close()
+	if names, _ := fs.List("snaps"); len(names) != 1 {
+		t.Errorf("the replaced snapshot is not removed: %q", names)
 	}
 	if _, _, err := s.Open(first); err == nil {
 		t.Error("a removed snapshot was opened")

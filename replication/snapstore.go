@@ -1,6 +1,7 @@
 package replication
 
 import (
+	"bytes"
 	"encoding/json"
 	"fmt"
 	"hash/crc32"
@@ -19,16 +20,14 @@ import (
 )
 
 // snapStore stores each Raft snapshot as a directory with a checkpoint of the state store and a metadata file. Taking a
-// snapshot copies no data; it is serialized only when a follower needs it. Only the newest snapshot is retained, plus
-// older ones that are still being read.
+// snapshot copies no data. Only the newest snapshot is retained, plus older ones that are still being read.
 type snapStore struct {
 	fs  vfs.FS
 	dir string
 	log *slog.Logger
 
-	checkSpace func(bytes int64) error // returns an error if the disk lacks space for the given number of additional snapshot bytes
-	staging    *staging                // holds an incoming snapshot until it is installed; nil if the store is used without a running Group
-	meter      transferMeter
+	staging *staging // holds an incoming snapshot until it is installed; nil if the store is used without a running Group
+	meter   transferMeter
 
 	mu      sync.Mutex
 	metas   []*snapMeta // metadata of the stored snapshots, newest first
@@ -48,26 +47,28 @@ type snapMeta struct {
 	Created            time.Time          `json:"created"`
 }
 
+// snapFile is a file of a snapshot.
+type snapFile struct {
+	Name string `json:"name"`
+	Size int64  `json:"size"`
+}
+
 const (
 	snapMetaFile  = "meta.json"
 	snapStateDir  = "state"
 	snapTmpPrefix = "tmp-"
 )
 
-func (m *snapMeta) header() *streamHeader {
-	return &streamHeader{Version: streamVersion, ID: m.ID, StateIndex: m.StateIndex, Files: m.Files}
-}
-
 func (m *snapMeta) end() logEnd { return logEnd{m.Term, m.Index} }
 
 func (m *snapMeta) raft() *raft.SnapshotMeta {
 	return &raft.SnapshotMeta{Version: 1, ID: m.ID, Index: m.Index, Term: m.Term, Configuration: m.Configuration,
-		ConfigurationIndex: m.ConfigurationIndex, Size: m.header().size()}
+		ConfigurationIndex: m.ConfigurationIndex, Size: int64(len(encodeSnapRef(m.ID)))}
 }
 
 // openSnapStore loads the existing snapshots and deletes unfinished ones.
 func openSnapStore(fs vfs.FS, dir string, log *slog.Logger) (*snapStore, error) {
-	s := &snapStore{fs: fs, dir: dir, log: log, readers: map[string]int{}, checkSpace: func(int64) error { return nil }}
+	s := &snapStore{fs: fs, dir: dir, log: log, readers: map[string]int{}}
 	if err := fs.MkdirAll(dir, 0o700); err != nil {
 		return nil, fault.Wrap(err, fault.Internal, "replication.snapshot", dir)
 	}
@@ -210,18 +211,24 @@ func (s *snapStore) reap() {
 	}
 }
 
-// Open implements raft.SnapshotStore. It serializes the snapshot's files into a stream.
+// Open implements raft.SnapshotStore. The stream names the snapshot, which is retained until the stream is closed.
 func (s *snapStore) Open(id string) (*raft.SnapshotMeta, io.ReadCloser, error) {
-	m, dir, err := s.find(id)
+	m, _, err := s.find(id)
 	if err != nil {
 		return nil, nil, err
 	}
-	pr, pw := io.Pipe()
-	go func() {
-		_ = pw.CloseWithError(pack(pw, s.fs, dir, m.header()))
-		s.release(id)
-	}()
-	return m.raft(), pr, nil
+	return m.raft(), openSnapshot{bytes.NewReader(encodeSnapRef(id)), sync.OnceFunc(func() { s.release(id) })}, nil
+}
+
+type openSnapshot struct {
+	io.Reader
+	release func()
+}
+
+// Close implements io.Closer.
+func (o openSnapshot) Close() error {
+	o.release()
+	return nil
 }
 
 // Create implements raft.SnapshotStore.
@@ -243,17 +250,15 @@ func (s *snapStore) Create(version raft.SnapshotVersion, index, term uint64, con
 		meta: &snapMeta{ID: id, Index: index, Term: term, Configuration: conf, ConfigurationIndex: confIndex, Created: time.Now().UTC()}}, nil
 }
 
-// snapSink stores one snapshot, either from a local checkpoint (the adopt method) or from a leader's stream (the Write
-// method).
+// snapSink stores one snapshot, either from a local checkpoint (the adopt method) or from the staged files that a
+// leader names (the Write method).
 type snapSink struct {
-	store  *snapStore
-	tmp    string
-	state  string
-	meta   *snapMeta
-	unpack *unpacker
-	ended  bool
-
-	streaming bool // true if the snapshot's files arrive inside the InstallSnapshot RPC, as older releases send them
+	store *snapStore
+	tmp   string
+	state string
+	meta  *snapMeta
+	ref   []byte // what the leader has sent
+	ended bool
 }
 
 // ID implements raft.SnapshotSink.
@@ -283,36 +288,26 @@ func (k *snapSink) adopt(dir string, stateIndex uint64) error {
 
 // Write implements raft.SnapshotSink.
 func (k *snapSink) Write(p []byte) (int, error) {
-	if k.unpack == nil {
-		if err := k.store.fs.MkdirAll(k.state, 0o700); err != nil {
-			return 0, err
-		}
-		k.unpack = &unpacker{fs: k.store.fs, dir: k.state}
+	if len(k.ref)+len(p) > maxSnapRef {
+		k.store.meter.setError(errSnapshotInline)
+		return 0, errSnapshotInline
 	}
-	n, err := k.unpack.Write(p)
-	h := k.unpack.header
-	if err != nil || h == nil || h.Version == stagedVersion {
-		return n, err
-	}
-	needed := int64(n)
-	if !k.streaming {
-		if k.store.staging != nil {
-			k.store.staging.drop()
-		}
-		k.streaming, needed = true, h.size()
-		k.store.meter.begin(k.meta.Index, 0, needed)
-	}
-	k.store.meter.add(int64(n))
-	err = k.store.checkSpace(needed)
-	k.store.meter.setError(err)
-	return n, err
+	k.ref = append(k.ref, p...)
+	return len(p), nil
 }
 
-// resetProgress clears the reported transfer progress after a streamed snapshot was stored or has failed.
-func (k *snapSink) resetProgress() {
-	if k.streaming {
-		k.store.meter.begin(0, 0, 0)
+// adoptStaged copies the received files that the leader has named into the snapshot.
+func (k *snapSink) adoptStaged() error {
+	id, err := readSnapRef(bytes.NewReader(k.ref))
+	if err != nil {
+		return err
 	}
+	staged, err := k.store.staging.cloneTo(k.state, id, k.meta.end())
+	if err != nil {
+		return err
+	}
+	k.meta.Files, k.meta.StateIndex = staged.Files, staged.StateIndex
+	return nil
 }
 
 // Close implements raft.SnapshotSink. It makes the snapshot durable, or discards it on failure.
@@ -320,7 +315,6 @@ func (k *snapSink) Close() error {
 	if k.ended {
 		return nil
 	}
-	defer k.resetProgress()
 	if err := k.finish(); err != nil {
 		_ = k.Cancel()
 		return err
@@ -335,19 +329,10 @@ func (k *snapSink) Close() error {
 }
 
 func (k *snapSink) finish() error {
-	if k.unpack != nil {
-		if err := k.unpack.done(); err != nil {
+	if k.ref != nil {
+		if err := k.adoptStaged(); err != nil {
 			return err
 		}
-		h := k.unpack.header
-		if h.Version == stagedVersion {
-			staged, err := k.store.staging.cloneTo(k.state, h.ID, k.meta.end())
-			if err != nil {
-				return err
-			}
-			h = staged.header()
-		}
-		k.meta.Files, k.meta.StateIndex = h.Files, h.StateIndex
 	}
 	fs := k.store.fs
 	f, err := fs.Create(fs.PathJoin(k.tmp, snapMetaFile), "muster-snapshot")
@@ -379,10 +364,6 @@ func (k *snapSink) Cancel() error {
 		return nil
 	}
 	k.ended = true
-	k.resetProgress()
-	if k.unpack != nil {
-		k.unpack.abort()
-	}
 	return k.store.fs.RemoveAll(k.tmp)
 }
 

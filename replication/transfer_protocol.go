@@ -7,14 +7,17 @@ import (
 	"hash/crc32"
 	"io"
 	"net"
+	"regexp"
 	"slices"
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"muster/internal/fault"
 )
 
-// A snapshot is transferred over a dedicated connection between two nodes. Messages use the frame format of
-// snapstream.go:
+// A snapshot is transferred over a dedicated connection between two nodes. Each message is a frame: a 4-byte length,
+// a 4-byte CRC32C and the data.
 //  1. The sender sends the snapshot's metadata (encodeMeta).
 //  2. The receiver sends a transferReply with the position at which to resume.
 //  3. The sender sends the contents of each remaining file. For a file listed in transferReply.Similar, it first sends
@@ -22,9 +25,16 @@ import (
 //  4. The receiver sends an empty transferReply once all files are fsynced.
 
 const (
+	frameHead     = 8
+	maxHeader     = 16 << 20         // maximum size of a snapshot's metadata, in bytes
+	maxFiles      = 100_000          // maximum number of files in one snapshot
 	transferFrame = 64 << 10         // bytes of file content in one frame
 	transferIdle  = 30 * time.Second // the sender reconnects after this long without traffic; a snapshot transfer has no overall timeout
 )
+
+func streamFault(text string) error {
+	return fault.New(fault.BadRequest, "replication.snapshot", "", "the snapshot stream is damaged: "+text)
+}
 
 func transferStream(log string) string { return "snapshot/" + log }
 
@@ -83,6 +93,34 @@ func readOffer(r io.Reader) (*snapMeta, error) {
 		return nil, err
 	}
 	return m, checkFiles(m.Files)
+}
+
+var safeName = regexp.MustCompile(`^[A-Za-z0-9_][A-Za-z0-9._-]{0,127}$`)
+
+// checkFiles validates a file list from another node.
+func checkFiles(files []snapFile) error {
+	if len(files) > maxFiles {
+		return streamFault("it has too many files")
+	}
+	seen := map[string]bool{}
+	for _, f := range files {
+		if !safeName.MatchString(f.Name) || f.Size < 0 || seen[f.Name] {
+			return streamFault("it holds a bad file name")
+		}
+		seen[f.Name] = true
+	}
+	return nil
+}
+
+func writeFrame(w io.Writer, data []byte) error {
+	var head [frameHead]byte
+	binary.BigEndian.PutUint32(head[0:], uint32(len(data)))
+	binary.BigEndian.PutUint32(head[4:], crc32.Checksum(data, castagnoli))
+	if _, err := w.Write(head[:]); err != nil {
+		return err
+	}
+	_, err := w.Write(data)
+	return err
 }
 
 // readFrame reads and verifies a frame of at most limit bytes. It reuses buf.

@@ -225,18 +225,3 @@ func (g *Group) pace(ctx context.Context, node uint32, index uint64, n int) erro
 	}
 	return pause.For(ctx, wait)
 }
-
-// pacedReader is a rate-limited reader. After each read, it passes the byte count to a callback that may block.
-type pacedReader struct {
-	io.Reader
-	pace func(n int) error
-}
-
-// Read implements io.Reader.
-func (r pacedReader) Read(b []byte) (int, error) {
-	n, err := r.Reader.Read(b)
-	if err == nil {
-		err = r.pace(n)
-	}
-	return n, err
-}

@@ -62,13 +62,11 @@ func FuzzReadMessage(f *testing.F) {
 	})
 }
 
-func FuzzReadHeader(f *testing.F) {
-	stream, _ := packed(f, map[string]string{"a": "1"})
-	f.Add(stream)
+func FuzzReadSnapRef(f *testing.F) {
+	f.Add(encodeSnapRef("1-2-3"))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		h, err := readHeader(bytes.NewReader(b))
-		if err == nil && h.Version != streamVersion {
-			t.Error("another version was taken")
+		if id, err := readSnapRef(bytes.NewReader(b)); err == nil && !bytes.HasPrefix(b, []byte(snapRefMagic)) {
+			t.Errorf("%q was read from a stream without a header", id)
 		}
 	})
 }
