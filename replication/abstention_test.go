@@ -246,7 +246,7 @@ func TestNoCampaignAgainstAHandover(t *testing.T) {
 		}
 		c.until("the election", time.Second, c.nodes[2].IsLeader)
 		term := lead.raft.CurrentTerm()
-		lead.trans.handover.Store(&handover{term, lead.trans.handover.Load().at}) // as if its term had not risen
+		lead.trans.handover.Store(&election{term, lead.trans.handover.Load().at}) // as if its term had not risen
 		if lead.Campaign(term) {
 			t.Error("it campaigned against the target of its transfer")
 		}

@@ -85,7 +85,10 @@ func (g *Group) receive() {
 	}
 }
 
-var errNotFromLeader = errors.New("leadership transfer rejected: the sender is no longer the leader")
+var (
+	errNotFromLeader = errors.New("leadership transfer rejected: the sender is no longer the leader")
+	errCampaigning   = errors.New("pre-vote rejected: this node is a candidate in that term")
+)
 
 // intercept adjusts or answers an RPC that the Raft library would mishandle, and reports whether it answered.
 func (g *Group) intercept(rpc raft.RPC) bool {
@@ -96,6 +99,10 @@ func (g *Group) intercept(rpc raft.RPC) bool {
 			return true
 		}
 	case *raft.RequestPreVoteRequest:
+		if g.trans.campaign.Load().mayRun(req.Term-1, g.cfg.Timing.Election) { // the library would grant it, and split the vote
+			rpc.Respond(nil, errCampaigning)
+			return true
+		}
 		return g.screenVote(rpc, req.RPCHeader, noTerm, logEnd{req.LastLogTerm, req.LastLogIndex})
 	case *raft.RequestVoteRequest:
 		return g.screenVote(rpc, req.RPCHeader, req.Term, logEnd{req.LastLogTerm, req.LastLogIndex})

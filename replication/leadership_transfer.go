@@ -35,10 +35,15 @@ func (g *Group) TransferLeadershipTo(ctx context.Context, node uint32) error {
 // campaignWait limits Campaign's wait for a busy main loop, since another node may be elected meanwhile.
 const campaignWait = 100 * time.Millisecond
 
-// handover records the last step of a leadership transfer.
-type handover struct {
+// election records that this node has caused an election, in order to end a term.
+type election struct {
 	term uint64
 	at   time.Time
+}
+
+// mayRun reports whether the election was to end that term, and has not timed out. The receiver may be nil.
+func (e *election) mayRun(term uint64, timeout time.Duration) bool {
+	return e != nil && e.term == term && time.Since(e.at) < timeout
 }
 
 // Campaign starts an election immediately, without a pre-vote, if this node is still in the given term and does not lead
@@ -49,12 +54,14 @@ func (g *Group) Campaign(term uint64) bool {
 	if role == raft.Leader || g.raft.CurrentTerm() != term {
 		return false
 	}
-	if h := g.trans.handover.Load(); h != nil && h.term == term && time.Since(h.at) < g.cfg.Timing.Election {
+	if g.trans.handover.Load().mayRun(term, g.cfg.Timing.Election) {
 		return false // this node stepped down for that candidate, whose vote request is on its way
 	}
 	if role == raft.Candidate && !g.offer(&raft.AppendEntriesRequest{RPCHeader: g.trans.header(""), Term: term}) { // only a follower obeys at once
 		return false
 	}
+
+	g.trans.campaign.Store(&election{term, time.Now()})
 	return g.offer(&raft.TimeoutNowRequest{RPCHeader: g.trans.header(g.trans.localID())})
 }
 
@@ -151,7 +158,7 @@ func (g *Group) transferOnce(ctx context.Context, term uint64, node uint32) bool
 	if !pollUntil(ctx, g.cfg.Timing.Election, func() bool { return ended() || t.hasWholeLog(node, term) }) || ended() {
 		return ended()
 	}
-	t.handover.Store(&handover{term, time.Now()})
+	t.handover.Store(&election{term, time.Now()})
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
 	go func() { // send in the background, because the RPC timeout is longer than the election timeout

@@ -48,7 +48,8 @@ type trackingTransport struct {
 	leaderHeard     atomic.Int64                    // when a leader's request last arrived, in nanoseconds since t.opened
 
 	transferring atomic.Bool              // true while a leadership transfer is in progress
-	handover     atomic.Pointer[handover] // the latest election that this node asked another to start
+	handover     atomic.Pointer[election] // the latest election that this node asked another to start
+	campaign     atomic.Pointer[election] // the latest one that Group.Campaign started
 
 	mu           sync.Mutex
 	lastAck      map[uint32]time.Duration // send time of each follower's last acknowledged request, relative to t.opened

@@ -164,3 +164,31 @@ func TestInterruptedVote(t *testing.T) {
 		})
 	}
 }
+
+// TestCampaignRejectsPreVotesForItsTerm: a voter whose timer has expired must keep its vote for the candidate.
+func TestCampaignRejectsPreVotesForItsTerm(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, Timing{})
+		lead, candidate := c.settle(3), c.follower()
+		term := lead.raft.CurrentTerm()
+		c.isolate(candidate.id, true)
+		rejects := func(term uint64) bool {
+			return candidate.intercept(oneWayRPC(&raft.RequestPreVoteRequest{Term: term}))
+		}
+		if rejects(term + 1) {
+			t.Error("a follower rejects a pre-vote")
+		}
+
+		if !candidate.Campaign(term) {
+			t.Fatal("no campaign")
+		}
+		if !rejects(term+1) || rejects(term+2) {
+			t.Errorf("the candidate rejects a pre-vote for its term: %v; for the next: %v", rejects(term+1), rejects(term+2))
+		}
+
+		time.Sleep(candidate.cfg.Timing.Election)
+		if rejects(term + 1) {
+			t.Error("the rejection outlasts the election timeout")
+		}
+	})
+}
