@@ -70,14 +70,11 @@ func expire(tx *fsm.Tx, body *compliancepb.Expire) error {
 	return nil
 }
 
-// DropEntry removes the next MaxRemoved exported records below a number from the nodes; More decodes the result.
+// DropEntry removes the next MaxRemoved exported records below a number from the nodes. The result is the byte 1 if there are more.
 // Records with Files stay until they expire, because they decide whether a legal hold covers a file.
 func DropEntry(before uint64) *log.Entry {
 	return log.New(log.ComplianceDrop, &compliancepb.Drop{Before: before})
 }
-
-// More reports whether the result of a DropEntry says that there is more to drop.
-func More(value []byte) bool { return len(value) == 1 && value[0] == 1 }
 
 func drop(tx *fsm.Tx, body *compliancepb.Drop) error {
 	c := ExportCursor(tx)

@@ -7,7 +7,6 @@ package fips
 
 import (
 	"crypto/fips140"
-	"strings"
 
 	"muster/internal/fault"
 )
@@ -39,9 +38,6 @@ func Release(name string) string {
 	}
 	return name
 }
-
-// InRelease reports whether a node that announces this release runs in FIPS mode.
-func InRelease(name string) bool { return strings.HasSuffix(name, releaseSuffix) }
 
 // Refuse returns nil outside FIPS mode. Otherwise it returns a Forbidden fault that names the function, the algorithm
 // that is not approved, and the remedy.

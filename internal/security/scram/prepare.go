@@ -46,7 +46,8 @@ func formsOf(password string) (f forms, err error) {
 	return f, nil
 }
 
-// Length returns the number of characters in the shortest form of a password that logs in. The error is that of Check.
+// Length returns the number of characters in the shortest form of a password that logs in. A password that is empty,
+// too long, or has characters that no client can send is refused with a NotAcceptable fault.
 func Length(password string) (int, error) {
 	f, err := formsOf(password)
 	n := utf8.RuneCountInString(f.typed)
@@ -54,11 +55,4 @@ func Length(password string) (int, error) {
 		n = min(n, utf8.RuneCountInString(f.other))
 	}
 	return n, err
-}
-
-// Check refuses a password that cannot be one: empty, too long, or with characters that no client
-// can send. The error is a fault with code NotAcceptable.
-func Check(password string) error {
-	_, err := formsOf(password)
-	return err
 }

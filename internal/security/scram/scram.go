@@ -144,7 +144,7 @@ func derive(h Hash, f forms, salt []byte, iterations int) Verifier {
 }
 
 // Matches reports whether password is the one behind v, in either form. It takes
-// the same time for a wrong password as for the right one, and for one that Check
+// the same time for a wrong password as for the right one, and for one that Length
 // refuses; it never matches such a one.
 func (v Verifier) Matches(h Hash, password string) bool {
 	f, err := formsOf(password)

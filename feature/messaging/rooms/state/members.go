@@ -30,13 +30,9 @@ func affiliateBy(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affil
 	return nil
 }
 
-// Membership reports whether a user is a member, admin or owner by their own JID or through a group, and not only
-// through their domain. inviter is the user whose client granted it; "" if an administrator or a group did.
-func Membership(r fsm.Reader, room, who jid.JID) (member bool, inviter string) {
-	return MembershipWith(r, room, who, PersonOf(r, room, who), func() []string { return GroupsOf(r, room) })
-}
-
-// MembershipWith is Membership for a caller that has the user's Person, and caches GroupsOf.
+// MembershipWith reports whether a user is a member, admin or owner by their own JID or through a group, and not only
+// through their domain. p is the user's Person, and groupIDs returns GroupsOf. inviter is the user whose client granted
+// it; "" if an administrator or a group did.
 func MembershipWith(r fsm.Reader, room, who jid.JID, p Person, groupIDs func() []string) (member bool, inviter string) {
 	switch {
 	case p.Affiliation < Member:
