@@ -53,7 +53,7 @@ type logState struct {
 
 	since time.Time // when archiving to the current location began; zero: it is off
 	err   error     // of the latest round
-	stale bool      // the store has a new backup since the round began
+	stale bool      // this node knows that the store has changed since the round began
 
 	repaired     time.Time // when an inspection last saw damage end, which a verification must confirm; zero: it has
 	verifiedBase string    // the latest base backup at this node's last verification
