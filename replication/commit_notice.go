@@ -26,7 +26,7 @@ func (t *trackingTransport) announceCommit() {
 	// order: the followers are independent
 	for node, a := range t.accepted {
 		p := a
-		p.commit = min(commit, p.last)
+		p.commit, p.inDoubt = min(commit, p.last), false
 		// Skip a follower that has more records coming: the request that sends them includes the commit index.
 		if p.term == term && p.commit > a.commit && t.appended <= p.last && !t.announcing[node] {
 			t.announcing[node] = true
@@ -35,8 +35,8 @@ func (t *trackingTransport) announceCommit() {
 	}
 }
 
-// sendNotice sends the commit index to one follower in an empty AppendEntries request. A failure is not retried,
-// because the Raft library sends the index anyway after its commit timeout.
+// sendNotice sends the commit index to one follower in an empty AppendEntries request. After a failure, the next
+// successful heartbeat repeats it.
 func (t *trackingTransport) sendNotice(node uint32, p position) {
 	id := serverID(node)
 	req := raft.AppendEntriesRequest{RPCHeader: t.header(t.localID()), Term: p.term, PrevLogEntry: p.last, PrevLogTerm: p.lastTerm, LeaderCommitIndex: p.commit}
@@ -49,6 +49,7 @@ func (t *trackingTransport) sendNotice(node uint32, p position) {
 	}
 	t.mu.Unlock()
 	if ok {
+		t.noticed(node, &req)
 		t.announceCommit() // the commit index may have advanced meanwhile
 	}
 }

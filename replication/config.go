@@ -167,7 +167,7 @@ const (
 // machine. Group.Campaign replaces a failed leader sooner.
 type Timing struct {
 	Heartbeat, Election, Lease time.Duration // Raft heartbeat, election and leader lease timeouts (default 1 s each)
-	Commit                     time.Duration // followers learn of a commit within twice this time if its notice is lost (default 250 ms)
+	Commit                     time.Duration // the library repeats its last request after one to two times this long without a record (default 2 s)
 	RPC                        time.Duration // timeout of one Raft RPC (default 5 s)
 
 	NoQuorum time.Duration // how long a proposal waits for a leader before it fails with fault.NoQuorum (default 4.5 s)
@@ -178,7 +178,7 @@ type Timing struct {
 
 	Reconcile      time.Duration // how often the leader compares members with the Raft configuration (default 400 ms)
 	DeadVoter      time.Duration // a voter unreachable for this long is replaced by a healthy non-voter (default 5 min)
-	VerifyInterval time.Duration // how often the leader verifies its leadership with a quorum (default 500 ms)
+	VerifyInterval time.Duration // how often the leader sends heartbeats and verifies its leadership with them (default 200 ms)
 
 	SnapshotInterval  time.Duration // how often to check whether a snapshot is due (default 2 min)
 	SnapshotThreshold uint64        // number of new records that triggers a snapshot (default 8192)

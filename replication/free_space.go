@@ -55,14 +55,29 @@ const electionWrites = 8
 // maxPatience limits Config.Patience, because a failed election is repeated only after its timeout.
 const maxPatience = 4
 
+// quietTicks is a leader's heartbeat timeout, in units of Timing.VerifyInterval. A leader's library uses that timeout only
+// to send a heartbeat after a random 10 to 20 % of it, so the heartbeat of the next verification comes first.
+const quietTicks = 11
+
+// allFollowersAnswer reports whether every other member has answered one of this node's last two heartbeats.
+func (g *Group) allFollowersAnswer() bool {
+	voters, others := g.servers()
+	all, since := append(voters, others...), time.Since(g.opened)-2*g.cfg.Timing.VerifyInterval
+	return g.trans.countAcked(g.cfg.NodeID, all, since) == len(all)
+}
+
 // adjustTimeouts extends or restores the Raft heartbeat and election timeouts. They are extended for a slow disk or a CPU
-// shortage, and while a sole voter checks with its peers at startup that its log was not rolled back.
+// shortage, and while a sole voter checks with its peers at startup that its log was not rolled back. A leader's are
+// extended only to align its heartbeats (DESIGN.md, "Timeouts").
 func (g *Group) adjustTimeouts() error {
 	g.reloading.Lock()
 	defer g.reloading.Unlock()
 	rc, t := g.raft.ReloadableConfig(), g.cfg.Timing
 	heartbeat, election := t.Heartbeat, t.Election
-	// A leader keeps the normal timeouts, because the Raft library derives its heartbeat interval from them.
+	if g.raft.State() == raft.Leader && g.allFollowersAnswer() {
+		heartbeat = max(heartbeat, quietTicks*t.VerifyInterval)
+		election = max(election, heartbeat)
+	}
 	if write := g.SlowDisk(); write > 0 && g.raft.State() != raft.Leader {
 		heartbeat, election = timeoutFactor*t.Heartbeat, max(timeoutFactor*t.Election, electionWrites*write.Round(SlowWrite))
 	}

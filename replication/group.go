@@ -282,6 +282,7 @@ func (g *Group) start() error {
 	g.trans = newTrackingTransport(g.opened, g.ctx.Done(), raft.NewNetworkTransportWithConfig(&raft.NetworkTransportConfig{
 		Stream: g.layer, MaxPool: maxPool, Timeout: g.cfg.Timing.RPC, Logger: rc.Logger, MsgpackUseNewTimeFormat: true,
 		MaxRPCsInFlight: noPipeline}))
+	g.trans.noticed = g.markAccepted
 	g.rpc = newRPCPeers(g.cfg.Mesh, rpcStream(g.cfg.Name)) // before Raft starts, because its first election uses these RPCs
 	if g.raft, err = raft.NewRaft(rc, adapter{g}, trackingLog{g.cached, g.trans}, candidacyGuard{&orderedVotes{StableStore: g.log}, g}, g.snaps, catchUpTransport{rollbackGuard{voteTransport{g.trans, rc.LocalID}, g}}); err != nil {
 		g.rpc.close()
@@ -418,7 +419,7 @@ func (g *Group) SinceCommit() time.Duration { return g.progress.age() }
 // leadership. It is 0 on a leader with a fresh lease. After a role change, the more recent of the two counts.
 func (g *Group) LeaderContact() time.Duration {
 	age := time.Since(g.opened) - time.Duration(max(g.verified.Load(), g.trans.leaderHeard.Load()))
-	if g.raft.State() == raft.Leader && age <= 2*g.cfg.Timing.VerifyInterval {
+	if g.raft.State() == raft.Leader && age <= g.cfg.Timing.Lease {
 		return 0
 	}
 	return age

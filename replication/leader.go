@@ -25,7 +25,7 @@ func (g *Group) watchLeadership() {
 		select {
 		case <-g.raft.LeaderCh():
 			g.setReady(false)
-		case <-time.After(pause.NextTick(g.cfg.Timing.VerifyInterval)):
+		case <-pause.Tick(g.cfg.Timing.VerifyInterval):
 		case <-g.ctx.Done():
 			g.setReady(false)
 			return

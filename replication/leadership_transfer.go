@@ -119,7 +119,7 @@ func (g *Group) transferTargets(only uint32) []uint32 {
 	t.mu.Lock()
 	voters = slices.DeleteFunc(voters, func(v uint32) bool {
 		ackedAt, ok := t.lastAck[v]
-		last[v] = t.accepted[v].last
+		last[v] = t.accepted[v].stored()
 		return v == g.cfg.NodeID || only != 0 && v != only || !ok || time.Since(t.opened)-ackedAt > g.cfg.Timing.Heartbeat
 	})
 	t.mu.Unlock()
@@ -175,7 +175,7 @@ func (t *trackingTransport) hasWholeLog(node uint32, term uint64) bool {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	end := t.accepted[node]
-	return end.term == term && end.last >= t.appended
+	return end.term == term && end.stored() >= t.appended
 }
 
 // pollUntil polls the condition (done) and reports whether it became true before the timeout (most) expired.

@@ -5,10 +5,22 @@ import (
 )
 
 // position is a follower's log end and commit index after it has accepted a request.
-type position struct{ term, last, lastTerm, commit uint64 }
+type position struct {
+	term, last, lastTerm, commit uint64
+
+	inDoubt bool // a later request has failed
+}
+
+// stored returns the last record that the follower is known to have, or 0.
+func (p position) stored() uint64 {
+	if p.inDoubt {
+		return 0
+	}
+	return p.last
+}
 
 func positionOf(req *raft.AppendEntriesRequest) position {
-	p := position{req.Term, req.PrevLogEntry, req.PrevLogTerm, req.LeaderCommitIndex}
+	p := position{term: req.Term, last: req.PrevLogEntry, lastTerm: req.PrevLogTerm, commit: req.LeaderCommitIndex}
 	if n := len(req.Entries); n > 0 {
 		p.last, p.lastTerm = req.Entries[n-1].Index, req.Entries[n-1].Term
 	}

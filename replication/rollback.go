@@ -177,10 +177,15 @@ func (t rollbackGuard) AppendEntries(id raft.ServerID, target raft.ServerAddress
 		}
 		return nil
 	}
-	if p := positionOf(req); min(p.last, p.commit) > 0 {
-		t.g.watermarks.advance(node, logEnd{p.lastTerm, min(p.last, p.commit)})
-	}
+	t.g.markAccepted(node, req)
 	return nil
+}
+
+// markAccepted advances the watermark of a follower that has accepted a request.
+func (g *Group) markAccepted(node uint32, req *raft.AppendEntriesRequest) {
+	if p := positionOf(req); min(p.last, p.commit) > 0 {
+		g.watermarks.advance(node, logEnd{p.lastTerm, min(p.last, p.commit)})
+	}
 }
 
 var errLogBehind = fault.New(fault.Stale, "replication.vote", "", "this node does not stand for Raft leader, because its log may lack committed records; it resynchronizes automatically")

@@ -12,10 +12,10 @@ import (
 // defaultTiming holds the defaults documented on Timing.
 var defaultTiming = Timing{
 	Heartbeat: time.Second, Election: time.Second, Lease: time.Second,
-	Commit: 250 * time.Millisecond, RPC: 5 * time.Second,
+	Commit: 2 * time.Second, RPC: 5 * time.Second,
 	NoQuorum: 4500 * time.Millisecond, Propose: 15 * time.Second,
 	StallWarn: 3 * time.Second, StallSilent: 5 * time.Second, StallExit: 15 * time.Minute,
-	Reconcile: 2 * pause.Grid, DeadVoter: 5 * time.Minute, VerifyInterval: 500 * time.Millisecond,
+	Reconcile: 2 * pause.Grid, DeadVoter: 5 * time.Minute, VerifyInterval: pause.Grid,
 	SnapshotInterval: 2 * time.Minute, SnapshotThreshold: 8192, TrailingLogs: 10240,
 }
 

@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/internal/fault"
 )
 
 // serverID converts a node ID to a Raft server ID, which also serves as the node's Raft address. Package mesh resolves
@@ -46,6 +48,8 @@ type trackingTransport struct {
 	inbox           chan raft.RPC                   // unbuffered channel that passes incoming RPCs to the Raft library's main loop
 	ackedHeartbeats chan *raft.AppendEntriesRequest // queues an already answered heartbeat for the Raft library's main loop
 	leaderHeard     atomic.Int64                    // when a leader's request last arrived, in nanoseconds since t.opened
+
+	noticed func(node uint32, req *raft.AppendEntriesRequest) // called when a follower has accepted a commit notice
 
 	transferring atomic.Bool              // true while a leadership transfer is in progress
 	handover     atomic.Pointer[election] // the latest election that this node asked another to start
@@ -93,27 +97,49 @@ func (t *trackingTransport) AppendEntries(id raft.ServerID, target raft.ServerAd
 		return errTermEnded
 	}
 	sent, err := t.send(id, target, req, resp)
-	if err != nil && !heartbeat && t.awaitHeartbeat(id, req.Term) {
+	failed := err != nil
+	for range maxPool { // after a follower's restart, each pooled connection fails once
+		if err == nil || !t.mayRepeat(id, req, sent, err) {
+			break
+		}
 		sent, err = t.send(id, target, req, resp)
 	}
-	if !heartbeat {
-		defer t.announceCommit() // acknowledgments from other followers may have advanced the commit index meanwhile
+	if err == nil || !heartbeat {
+		defer t.announceCommit() // the commit index may have advanced meanwhile, or a notice may have failed
 	}
+
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if beat := t.beats[node]; heartbeat && err == nil && beat != nil {
 		close(beat)
 		delete(t.beats, node)
 	}
-	switch {
-	case err != nil || !resp.Success:
-		delete(t.accepted, node)
+	switch p := t.accepted[node]; {
+	case err != nil:
+		p.inDoubt = true
+		t.accepted[node] = p
 		return err
+	case !resp.Success:
+		delete(t.accepted, node)
+		return nil
 	case !heartbeat:
 		t.accepted[node] = positionOf(req)
+	case p.inDoubt || failed: // it may have restarted, and the commit index is not stored
+		p.commit, p.inDoubt = 0, true
+		t.accepted[node] = p
 	}
 	t.lastAck[node] = max(t.lastAck[node], sent) // a heartbeat may have overtaken the request
 	return nil
+}
+
+// mayRepeat reports whether to repeat a failed request. Records wait for a successful heartbeat. A heartbeat is repeated
+// only if an open connection failed at once.
+func (t *trackingTransport) mayRepeat(id raft.ServerID, req *raft.AppendEntriesRequest, sent time.Duration, err error) bool {
+	if !isHeartbeat(req) {
+		return t.awaitHeartbeat(id, req.Term)
+	}
+	_, notDialed := errors.AsType[*fault.Error](err)
+	return !notDialed && time.Since(t.opened)-sent < heartbeatPoll
 }
 
 var errTermEnded = errors.New("the request was not sent: its term has ended")
@@ -175,13 +201,17 @@ func (t *trackingTransport) awaitHeartbeat(id raft.ServerID, term uint64) bool {
 // quorumAcked reports whether a quorum of voters, including this node, acknowledged a request sent at or after the
 // given time.
 func (t *trackingTransport) quorumAcked(self uint32, voters []uint32, since time.Duration) bool {
+	return 2*t.countAcked(self, voters, since) > len(voters)
+}
+
+// countAcked returns how many of the nodes acknowledged a request sent at or after the given time. This node always counts.
+func (t *trackingTransport) countAcked(self uint32, nodes []uint32, since time.Duration) (n int) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	n := 0
-	for _, v := range voters {
+	for _, v := range nodes {
 		if at, ok := t.lastAck[v]; v == self || ok && at >= since {
 			n++
 		}
 	}
-	return 2*n > len(voters)
+	return n
 }

@@ -2,11 +2,16 @@ package replication
 
 import (
 	"context"
+	"net"
 	"strconv"
+	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/internal/process/pause"
 )
 
 // TestSilentFollowersVerifyNoLeader checks that a leader serves no read while the network is blocked, although its lease lasts.
@@ -45,8 +50,8 @@ func TestIdleLogIsQuiet(t *testing.T) {
 			gap = max(gap, follower.LeaderContact())
 			time.Sleep(time.Millisecond)
 		}
-		interval := defaultTiming.Heartbeat / 10 // the library adds up to as much at random
-		if most := int(10*time.Second/interval + 10*time.Second/defaultTiming.Commit); requests > most || gap > 2*interval {
+		interval := defaultTiming.VerifyInterval
+		if most := 1 + int(10*time.Second/interval+10*time.Second/defaultTiming.Commit); requests > most || gap > interval {
 			t.Errorf("a follower got %d requests in ten seconds, want %d at most; the longest gap was %v", requests, most, gap)
 		}
 		lead.must("a", "1")
@@ -65,7 +70,7 @@ func TestRestartedFollowerLearnsTheCommit(t *testing.T) {
 		follower := c.follower()
 		follower.crash()
 		follower.start()
-		c.until("it has applied the record", 2*defaultTiming.Commit+50*time.Millisecond, func() bool { return follower.Commit() >= index && follower.get("a") == "1" })
+		c.until("it has applied the record", 550*time.Millisecond, func() bool { return follower.Commit() >= index && follower.get("a") == "1" })
 	})
 }
 
@@ -142,6 +147,71 @@ func TestDelaysCauseNoElection(t *testing.T) {
 		}
 		if !lead.IsLeader() || lead.raft.CurrentTerm() != term {
 			t.Errorf("the term rose from %d to %d", term, lead.raft.CurrentTerm())
+		}
+	})
+}
+
+// countedConn counts the writes to a connection that do not fall on a multiple of pause.Grid.
+type countedConn struct {
+	net.Conn
+	offGrid *atomic.Int64
+}
+
+func (c countedConn) Write(b []byte) (int, error) {
+	if now := time.Now(); !now.Equal(now.Truncate(pause.Grid)) {
+		c.offGrid.Add(1)
+	}
+	return c.Conn.Write(b)
+}
+
+// TestIdleLeaderSendsOnTheGrid: heartbeats at other times would wake both nodes once more.
+func TestIdleLeaderSendsOnTheGrid(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		var offGrid atomic.Int64
+		c := newCluster(t, 1, Timing{})
+		c.net.setWrap(func(conn net.Conn, _, _ string) net.Conn { return countedConn{conn, &offGrid} })
+		c.add(2)
+		c.add(3)
+		lead, follower := c.settle(3), c.follower()
+		time.Sleep(time.Second)
+		if offGrid.Swap(0) == 0 {
+			t.Fatal("no write was counted")
+		}
+
+		for range 20 {
+			time.Sleep(pause.NextTick(time.Second))
+			lead.must("a", "1") // like a node's probes
+			time.Sleep(pause.Grid - time.Millisecond)
+			if gap := follower.LeaderContact(); gap > pause.Grid {
+				t.Fatalf("no heartbeat for %v", gap)
+			}
+		}
+		if n := offGrid.Load(); n > 8 { // before the first record, the commit timeout may expire once for each follower
+			t.Errorf("%d writes between the ticks", n)
+		}
+
+		c.isolate(follower.id, true)
+		time.Sleep(4 * pause.Grid)
+		if got := lead.raft.ReloadableConfig().HeartbeatTimeout; got != defaultTiming.Heartbeat {
+			t.Errorf("with a silent follower, the heartbeat timeout is %v", got)
+		}
+		c.isolate(follower.id, false)
+		c.settle(3)
+	})
+}
+
+// TestDeposedLeaderHasTheUsualTimeouts: its longer heartbeat timeout must not delay the next election.
+func TestDeposedLeaderHasTheUsualTimeouts(t *testing.T) {
+	bubble(t, func(t *testing.T) {
+		c := newCluster(t, 3, Timing{})
+		old := c.settle(3)
+		time.Sleep(time.Second)
+		if err := old.TransferLeadership(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+		synctest.Wait()
+		if rc := old.raft.ReloadableConfig(); rc.HeartbeatTimeout != defaultTiming.Heartbeat || rc.ElectionTimeout != defaultTiming.Election {
+			t.Errorf("its timeouts are %v and %v", rc.HeartbeatTimeout, rc.ElectionTimeout)
 		}
 	})
 }
