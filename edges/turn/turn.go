@@ -20,6 +20,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/turnnode"
 	"muster/internal/process/panics"
+	"muster/internal/process/pause"
 	"muster/monitor"
 	"muster/router"
 )
@@ -105,7 +106,7 @@ func (s *service) run(ctx context.Context) {
 		var next <-chan time.Time
 		if s.enabledAnywhere() {
 			s.step(ctx)
-			next = time.After(pollInterval)
+			next = pause.Tick(pollInterval)
 		} else {
 			s.closeServer()
 			s.reports.reset()

@@ -88,7 +88,7 @@ func (n *Node) requestDrain(ctx context.Context, node uint32, on bool) error {
 
 // calls returns the number of calls that would end with this node.
 func (n *Node) calls() (count int) {
-	for _, e := range partsAs[edges.CallCarrier](n) {
+	for _, e := range n.carriers {
 		count += e.Calls()
 	}
 	return count

@@ -4,6 +4,7 @@ import (
 	"encoding/hex"
 	"log/slog"
 	"net"
+	"slices"
 
 	"muster/auth"
 	"muster/auth/history"
@@ -56,7 +57,7 @@ func (n *Node) openClients() (_ monitor.Service, err error) {
 		return nil, err
 	}
 	n.edges = append(n.edges, n.clients)
-	return gated{n.clients, monitor.ImpactCritical}, nil
+	return newGated(n.clients, monitor.ImpactCritical), nil
 }
 
 func addresses(one string) []string {
@@ -76,7 +77,7 @@ func (n *Node) openEdges() (services []monitor.Service, err error) {
 			return nil, err
 		}
 		n.edges = append(n.edges, s)
-		services = append(services, gated{s, e.Harm})
+		services = append(services, newGated(s, e.Harm))
 	}
 	return services, nil
 }
@@ -103,15 +104,18 @@ func (n *Node) listen(address string) (net.Listener, error) {
 // gated is an edge's service: it runs while the router does.
 type gated struct {
 	monitor.Service
-	harm monitor.Impact
+	harm  monitor.Impact
+	needs []monitor.Gate
+}
+
+func newGated(s monitor.Service, harm monitor.Impact) gated {
+	return gated{s, harm, slices.Concat([]monitor.Gate{monitor.GateServing, monitor.Running(routerService)}, s.Needs())}
 }
 
 var _ monitor.ImpactReporter = gated{}
 
 // Needs implements monitor.Service.
-func (g gated) Needs() []monitor.Gate {
-	return append([]monitor.Gate{monitor.GateServing, monitor.Running(routerService)}, g.Service.Needs()...)
-}
+func (g gated) Needs() []monitor.Gate { return g.needs }
 
 // Impact implements monitor.ImpactReporter.
 func (g gated) Impact() monitor.Impact { return g.harm }

@@ -74,7 +74,8 @@ type Node struct {
 	servers  []*http.Server
 	edges    []monitor.Service // of the list
 	hearers  []edges.Hears     // of the control log's changes
-	reported map[string]bool   // alarms of edges and features; pollHealth's goroutine's
+	carriers []edges.CallCarrier
+	reported map[string]bool // alarms of edges and features; pollHealth's goroutine's
 
 	space     *disk.Guard                 // below FS
 	spaceLive atomic.Pointer[config.Live] // nil until the state is open

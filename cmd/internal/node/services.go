@@ -35,7 +35,7 @@ func (n *Node) openServices() error {
 	if err != nil {
 		return err
 	}
-	n.hearers = partsAs[edges.Hears](n)
+	n.hearers, n.carriers = partsAs[edges.Hears](n), partsAs[edges.CallCarrier](n)
 	n.runner = monitor.NewRunner(monitor.Options{
 		Source: source{n}, Alarms: n.alarms, Logger: n.logger,
 		Oldest: uint32(log.ServingVersion), Newest: uint32(log.NewestVersion),
