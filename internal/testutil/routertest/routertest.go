@@ -8,6 +8,7 @@ package routertest
 import (
 	"context"
 	"fmt"
+	"log/slog"
 	"net"
 	"strconv"
 	"strings"
@@ -15,7 +16,6 @@ import (
 	"testing"
 	"time"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"muster/fsm"
@@ -24,6 +24,7 @@ import (
 	"muster/internal/testutil/simnet"
 	"muster/log"
 	"muster/router/presencestore"
+	"muster/store"
 )
 
 // Cluster is nodes that share two logs.
@@ -84,7 +85,7 @@ type Node struct {
 
 	incarnation uint64
 	fs          vfs.FS
-	db          *pebble.DB
+	db          *store.DB
 	listener    net.Listener
 }
 
@@ -107,14 +108,10 @@ func (n *Node) Incarnation() uint64 { return n.incarnation }
 
 // Open opens the node's port and its presence store, which keeps its rows over a restart.
 func (n *Node) Open() {
-	options := &pebble.Options{FS: n.fs, Logger: quiet{}}
-	// As in package store. The default scheduler's ticker makes long waits in virtual time expensive.
-	options.Experimental.CompactionScheduler = pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()
-
 	var err error
-	n.db, err = pebble.Open("hot", options)
+	n.db, err = store.Open("hot", store.Options{FS: n.fs, Logger: slog.New(slog.DiscardHandler)})
 	n.Cluster.check(err)
-	n.Presence, err = presencestore.Open(presencestore.Options{DB: n.db, Self: n.ID})
+	n.Presence, err = presencestore.Open(presencestore.Options{DB: n.db.Pebble(), Self: n.ID})
 	n.Cluster.check(err)
 	n.listener, err = n.Cluster.Net.Host(Host(n.ID)).Listen(Member(n.ID).ClusterAddr)
 	n.Cluster.check(err)
@@ -151,10 +148,3 @@ func (c *Cluster) check(err error) {
 		c.tb.Fatal(err)
 	}
 }
-
-// quiet is a pebble.Logger.
-type quiet struct{}
-
-func (quiet) Infof(string, ...any)              {}
-func (quiet) Errorf(string, ...any)             {}
-func (quiet) Fatalf(format string, args ...any) { panic(fmt.Sprintf(format, args...)) }
