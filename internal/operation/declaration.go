@@ -129,12 +129,13 @@ func declare(name string, role Role, help string, in, out reflect.Type, traits [
 		phrase.Register("loss."+name, o.Loss)
 	}
 
-	o.targets = targetFields(name, in)
+	o.targets = targetFields(in)
 	if !o.HasCommand() {
 		return o
 	}
 
-	o.fields = parseFields(o)
+	o.fields = inputFields(in)
+	o.checkFields()
 	o.checkConfirmation()
 	if !o.Custom {
 		o.registerTexts()

@@ -87,21 +87,26 @@ func (o Operation) Fields() []Field { return o.fields }
 
 var jsonTypes = map[reflect.Kind]string{reflect.String: "string", reflect.Int: "integer", reflect.Bool: "boolean", reflect.Slice: "list"}
 
-func parseFields(o Operation) (all []Field) {
-	for _, declared := range reflect.VisibleFields(o.in) {
-		if declared.Anonymous {
-			continue
-		}
+var inputFields = perType(parseFields)
 
-		f := parseField(declared)
-		badList := f.Type == "list" && declared.Type.Elem().Kind() != reflect.String
+func parseFields(in reflect.Type) (all []Field) {
+	for _, declared := range reflect.VisibleFields(in) {
+		if !declared.Anonymous {
+			all = append(all, parseField(declared))
+		}
+	}
+	return all
+}
+
+// checkFields panics if an interface could not show a field.
+func (o Operation) checkFields() {
+	for _, f := range o.fields {
+		badList := f.Type == "list" && f.declared.Type.Elem().Kind() != reflect.String
 		unlabeled := f.Label == "" && !o.Custom
 		if f.Name == "" || f.Help == "" || f.Type == "" || badList || unlabeled {
-			panic(fmt.Sprintf("operation: the field %s of %s needs a JSON name, a label, a help text, and a type that every interface can show", declared.Name, o.Name))
+			panic(fmt.Sprintf("operation: the field %s of %s needs a JSON name, a label, a help text, and a type that every interface can show", f.declared.Name, o.Name))
 		}
-		all = append(all, f)
 	}
-	return slices.Clip(all)
 }
 
 func fieldName(tag reflect.StructTag) string {

@@ -56,7 +56,9 @@ func (f targetField) takes(also string) bool { return slices.Contains(f.also, al
 func (f targetField) takesUsers() bool       { return f.kind != targetRoom }
 func (f targetField) takesRooms() bool       { return f.kind == targetRoom || f.takes(alsoRoom) }
 
-func targetFields(name string, in reflect.Type) (all []targetField) {
+var targetFields = perType(parseTargets)
+
+func parseTargets(in reflect.Type) (all []targetField) {
 	kinds := []string{targetJID, targetOrIP, targetAny, targetOrDomain, targetRoom}
 	others := []string{alsoRoom, alsoFormer, alsoFederated, alsoDomain, alsoUnknown, alsoNew}
 
@@ -69,7 +71,7 @@ func targetFields(name string, in reflect.Type) (all []targetField) {
 		badAlso := slices.ContainsFunc(f.also, func(also string) bool { return !slices.Contains(others, also) })
 		isText := declared.Type == reflect.TypeFor[string]() || declared.Type == reflect.TypeFor[[]string]()
 		if !slices.Contains(kinds, f.kind) || badAlso || !isText {
-			panic("operation: bad account tag on " + declared.Name + " of " + name)
+			panic("operation: bad account tag on " + declared.Name + " of " + in.String())
 		}
 		all = append(all, f)
 	}

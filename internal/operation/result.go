@@ -88,7 +88,12 @@ var aboutResult = []reflect.Type{reflect.TypeFor[Sentence](), reflect.TypeFor[Re
 	reflect.TypeFor[Cutoff](), reflect.TypeFor[Overflow]()}
 
 // JSONFields returns the fields of a struct in the order of its JSON, with those of embedded structs.
-func JSONFields(t reflect.Type) (all []JSONField) {
+// The caller must not modify them.
+func JSONFields(t reflect.Type) []JSONField { return jsonFields(t) }
+
+var jsonFields = perType(parseJSONFields)
+
+func parseJSONFields(t reflect.Type) (all []JSONField) {
 	for _, f := range reflect.VisibleFields(t) {
 		name, options, _ := strings.Cut(f.Tag.Get("json"), ",")
 		if f.Anonymous || !f.IsExported() || name == "-" {
