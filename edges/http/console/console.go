@@ -150,6 +150,8 @@ type request struct {
 	refusedLabel string // of the field that problem is about
 	object       string // what the last operation was about, for a question about it
 	isSnapshot   bool   // only the page's parts with data-live follow the cluster
+
+	entry *navEntry // see currentEntry
 }
 
 // policy lets pages load from the node alone, and nobody frame them.

@@ -43,7 +43,13 @@ type navGroup struct {
 	Open       bool
 }
 
-func (q *request) currentEntry() navEntry { return entryOf(strings.TrimPrefix(q.URL.Path, Root)) }
+// currentEntry returns the menu entry of the requested page. It searches only once, since each link of the menu asks.
+func (q *request) currentEntry() navEntry {
+	if q.entry == nil {
+		q.entry = new(entryOf(strings.TrimPrefix(q.URL.Path, Root)))
+	}
+	return *q.entry
+}
 
 func (q *request) linkTo(e navEntry) navLink {
 	return navLink{q.texts.say(e.label), Root + e.path, e.path == q.currentEntry().path}
