@@ -64,7 +64,7 @@ SLOW_PACKAGES := ./cmd/musterd ./cmd/muster ./replication ./edges/xmpp
 # Most tests wait for clusters more than they compute, so more packages run at once than there are processors.
 # vet is left to make lint: it would analyze every dependency here.
 test: ## Run the Go tests; SLOW=1 includes the slowest, as make check does
-	$(GOGC_TOOLS) .ci/progress testing $(GO) test -vet=off -timeout 30m -p $$((2 * $(CPUS) + 3)) $(SLOW_PACKAGES) ./...
+	$(GOGC_TOOLS) .ci/progress testing $(GO) test -vet=off $(if $(filter-out 0,$(SLOW)),,-short) -timeout 30m -p $$((2 * $(CPUS) + 3)) $(SLOW_PACKAGES) ./...
 
 lint: ## Run gofmt, vet and staticcheck; eslint, tsc, ruff, mypy and shellcheck on new files (installs them)
 	.ci/steps lint

@@ -17,13 +17,17 @@ import (
 	"muster/fsm/audit"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 // privateText is the body of a stored message.
 const privateText = "salaries-2027"
 
 // TestAccess runs every declared operation for every role on every interface of a real node (S29, S33).
-func TestAccess(t *testing.T) { nodetest.Run(t, testAccess) }
+func TestAccess(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testAccess)
+}
 
 func testAccess(t *testing.T) {
 	r := newAccessRig(t)

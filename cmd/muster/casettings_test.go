@@ -16,12 +16,16 @@ import (
 	"muster/fsm/config"
 	"muster/internal/operation"
 	"muster/internal/security/certs"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/monitor"
 )
 
 // TestCASettings tries every CA setting on every interface.
-func TestCASettings(t *testing.T) { nodetest.Run(t, testCASettings) }
+func TestCASettings(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testCASettings)
+}
 
 func testCASettings(t *testing.T) {
 	r := newAccessRig(t)

@@ -12,11 +12,15 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http/console"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 // TestChanges holds every declared operation to these rules, with the inputs of accessCases: a refusal changes nothing,
 // an unknown name is refused, a permanent deletion is asked about, and a form acts once.
-func TestChanges(t *testing.T) { nodetest.Run(t, testChanges) }
+func TestChanges(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testChanges)
+}
 
 func testChanges(t *testing.T) {
 	r := newAccessRig(t)

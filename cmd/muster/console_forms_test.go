@@ -13,6 +13,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/feature/records/state"
+	"muster/internal/testutil/slow"
 )
 
 // pageForm is a form as a browser would post it.
@@ -160,7 +161,10 @@ func (r *accessRig) wantJSON(name string, in object, texts ...string) {
 }
 
 // TestConsoleChanges: a form does what it says, or nothing.
-func TestConsoleChanges(t *testing.T) { nodetest.Run(t, testConsoleChanges) }
+func TestConsoleChanges(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testConsoleChanges)
+}
 
 const ward = "ward@conference.x.test"
 

@@ -19,6 +19,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/storage/bucket/buckettest"
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -60,7 +61,10 @@ func (r *accessRig) wantSetting(name, want string) {
 }
 
 // TestConsoleTasks drives the task pages of a real node.
-func TestConsoleTasks(t *testing.T) { nodetest.Run(t, testConsoleTasks) }
+func TestConsoleTasks(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testConsoleTasks)
+}
 
 func testConsoleTasks(t *testing.T) {
 	r := newAccessRig(t)

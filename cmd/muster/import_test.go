@@ -13,9 +13,13 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/security/scram"
+	"muster/internal/testutil/slow"
 )
 
-func TestUserImport(t *testing.T) { nodetest.Run(t, testUserImport) }
+func TestUserImport(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testUserImport)
+}
 
 func testUserImport(t *testing.T) {
 	s := newShell(t)

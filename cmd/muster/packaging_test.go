@@ -7,10 +7,13 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"muster/internal/testutil/slow"
 )
 
 // TestInstall: what make install puts on a machine is complete, and systemd takes the service.
 func TestInstall(t *testing.T) {
+	slow.Test(t)
 	root, bin := t.TempDir(), t.TempDir()
 	tree := filepath.Join(bin, "muster")
 	if err := os.MkdirAll(filepath.Join(tree, "bin"), 0o755); err != nil {

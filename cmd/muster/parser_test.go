@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/alecthomas/kong"
+
+	"muster/internal/testutil/slow"
 )
 
 // grammarOf lists a command's names, operation, flags and arguments, and those of its subcommands.
@@ -52,6 +54,7 @@ func TestGroupParserAgreesWithTheWholeGrammar(t *testing.T) {
 }
 
 func TestCompletionsAgreeWithTheWholeGrammar(t *testing.T) {
+	slow.Test(t)
 	operations := generatedCommands()
 	whole, err := newParser(new(cli), operations, io.Discard, io.Discard, func(int) {})
 	if err != nil {

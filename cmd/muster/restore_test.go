@@ -12,12 +12,16 @@ import (
 	"muster/internal/storage/backupstore"
 	"muster/internal/storage/bucket/buckettest"
 	"muster/internal/storage/fileserver/fileservertest"
+	"muster/internal/testutil/slow"
 )
 
 const releasedBackup = "../../testdata/release/format4/backup.mbk"
 
 // TestRestoreFromDestination restores the latest backup of a destination, here one that an earlier release wrote.
-func TestRestoreFromDestination(t *testing.T) { nodetest.Run(t, testRestoreFromDestination) }
+func TestRestoreFromDestination(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testRestoreFromDestination)
+}
 
 func testRestoreFromDestination(t *testing.T) {
 	content, err := os.ReadFile(releasedBackup)

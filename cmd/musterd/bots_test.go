@@ -18,6 +18,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/model/botapi"
+	"muster/internal/testutil/slow"
 )
 
 const simBot, botRoom = "ci-bot@" + nodetest.SimDomain, "ops@conference." + nodetest.SimDomain
@@ -43,6 +44,7 @@ func postWebhook(t *testing.T, f *bots.Feature, secret, text string) error {
 
 // TestWebhookRetries sends each message through all nodes at once while one is killed, and again after all were killed.
 func TestWebhookRetries(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		c := m.Add("a", 3)
 		secrets, hosts, at := createWebhooks(c), c.Hosts(), nodetest.FeatureOf[*bots.Feature]

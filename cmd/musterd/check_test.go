@@ -13,6 +13,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/internal/network/xmppclient"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 	"muster/monitor/health"
 )
@@ -97,6 +98,7 @@ func testCheckCoversEveryNode(t *testing.T) {
 
 // TestExampleBot runs docs/examples/echobot as its comment describes.
 func TestExampleBot(t *testing.T) {
+	slow.Test(t)
 	nodetest.Real(t, "the bot is a child process")
 	t.Parallel()
 	r := newRig(t, 1)

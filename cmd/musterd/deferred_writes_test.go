@@ -8,6 +8,7 @@ import (
 
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/nodetest"
+	"muster/internal/testutil/slow"
 	"muster/log/deferred"
 )
 
@@ -64,6 +65,7 @@ func readPosition(of *nodetest.Client, id int) string {
 // A line of chat is a message, a receipt, a marker, a read position and three delivery confirmations. Only the message
 // gets a commit of its own. The others share one per tick and log.
 func TestCommitsPerLineOfChat(t *testing.T) {
+	slow.Test(t)
 	const (
 		users     = 60
 		seconds   = 3

@@ -23,6 +23,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/network/xmppclient"
 	"muster/internal/security/certs"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 	"muster/replication"
 	"muster/replication/backup"
@@ -428,7 +429,10 @@ func testPublisherTimeout(t *testing.T) {
 	alice.hears("whole again")
 }
 
-func TestBackupAndRestore(t *testing.T) { nodetest.Run(t, testBackupAndRestore) }
+func TestBackupAndRestore(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testBackupAndRestore)
+}
 
 func testBackupAndRestore(t *testing.T) {
 	r := newRig(t, 2)

@@ -15,6 +15,7 @@ import (
 	"muster/edges/http/adminapi"
 	notify "muster/feature/operations/notify/state"
 	"muster/fsm/cluster"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/monitor"
 )
@@ -92,6 +93,7 @@ func (n *network) expectVerdict(h *nodetest.Host, ready bool, fault string) {
 
 // TestFailoverTime measures on the virtual clock how long a node's failure delays the clients of another node.
 func TestFailoverTime(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string
@@ -327,6 +329,7 @@ func TestReturnWithoutMessageQuorum(t *testing.T) {
 
 // TestSlowDisk: a leader whose writes take 2 s hands over its leadership and its users, until its disk has recovered.
 func TestSlowDisk(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	onNetwork(t, 3, nil, func(n *network) {
 		slow, other := n.Host("n1"), n.Host("n3")
@@ -348,6 +351,7 @@ func TestSlowDisk(t *testing.T) {
 
 // TestStoragePause stalls the disks of the leader, of both followers and of all nodes.
 func TestStoragePause(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, paused := range [][]string{{"n1"}, {"n2", "n3"}, {"n1", "n2", "n3"}} {
 		t.Run(strings.Join(paused, "+"), func(t *testing.T) {
@@ -394,6 +398,7 @@ func TestAllDisksSlow(t *testing.T) {
 // TestNodeThatFallsBehind: a node that needs a copy of the archive serves nobody until the copy has arrived, whether it
 // was cut off meanwhile or only had a narrow link.
 func TestNodeThatFallsBehind(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, cutOff := range []bool{true, false} {
 		t.Run(fmt.Sprint("cut off ", cutOff), func(t *testing.T) {

@@ -11,6 +11,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 )
 
@@ -167,6 +168,7 @@ func TestOrderedFailover(t *testing.T) {
 
 // TestCriticalService: a node whose clients' port is taken fails over, and is home again when that is over.
 func TestCriticalService(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	const service = "client-connections"
 	perform(t, 3, func(s *stage) {

@@ -16,6 +16,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 	"muster/monitor/health"
 )
 
@@ -75,6 +76,7 @@ func TestPeerJobsReportAnOutage(t *testing.T) {
 }
 
 func TestRenamesJobReportsEachPeer(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		h := a.AnyReady()

@@ -14,6 +14,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/cluster"
 	"muster/internal/network/heartbeat"
+	"muster/internal/testutil/slow"
 )
 
 var (
@@ -207,6 +208,7 @@ const maxSplitVotes = 2
 // and at least one does. With three nodes it covers every set of cut links, in either direction. With any number of
 // nodes it covers a sample, half of which follow the previous set without a recovery in between.
 func TestCutLinks(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, tc := range []struct {
 		name  string

@@ -12,6 +12,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/edges/xmpp"
 	"muster/fsm/cluster"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 	"muster/replication"
 )
@@ -165,6 +166,7 @@ func lead(t *testing.T, c *nodetest.Cluster, n nodetest.Node, groups ...*replica
 
 // TestMessageLogGate restarts a node while the message log has no majority: it waits for that log, visibly, and serves when the majority is back.
 func TestMessageLogGate(t *testing.T) {
+	slow.Test(t)
 	virtual(t, 5, func(t *testing.T, c *nodetest.Cluster) {
 		control, messages := logsOf(c.Hosts())
 		agree(c, "five voters of the control log", control, 5, 0)

@@ -13,6 +13,7 @@ import (
 	moves "muster/feature/peering/move/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -46,6 +47,7 @@ func expectRights(t *testing.T, alice *nodetest.Client, want bool) {
 }
 
 func TestDeletionEndsRightsOnPeers(t *testing.T) {
+	slow.Test(t)
 	// Each case deletes alice, and returns the cluster of the next account with her JID.
 	for name, replace := range map[string]func(m *nodetest.Mesh, a, b, c *nodetest.Cluster, alice *nodetest.Client) *nodetest.Cluster{
 		"re-created at once": func(_ *nodetest.Mesh, a, _, _ *nodetest.Cluster, _ *nodetest.Client) *nodetest.Cluster {

@@ -14,6 +14,7 @@ import (
 	"muster/feature/peering/move"
 	moves "muster/feature/peering/move/state"
 	"muster/fsm/user"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -30,6 +31,7 @@ func awaitRoster(c *nodetest.Cluster, owner, want string) {
 }
 
 func TestHandoverLeavesNothingToInherit(t *testing.T) {
+	slow.Test(t)
 	// Each case gives the JID of a's alice to another account while a and c are cut, and returns that account's cluster.
 	for name, replace := range map[string]func(m *nodetest.Mesh, a, b, c *nodetest.Cluster) *nodetest.Cluster{
 		"created after the removal": func(_ *nodetest.Mesh, a, _, c *nodetest.Cluster) *nodetest.Cluster {

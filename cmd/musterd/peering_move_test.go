@@ -23,6 +23,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/security/scram"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -198,6 +199,7 @@ func TestMovedUserKeepsEverything(t *testing.T) {
 
 // Several messages arrive in each round trip between the clusters, until the move has ended on both.
 func TestMoveEndsWhileMessagesArrive(t *testing.T) {
+	slow.Test(t)
 	for _, event := range []string{"none", "target crash", "source crash", "cancellation"} {
 		t.Run(event, func(t *testing.T) {
 			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
@@ -365,6 +367,7 @@ func TestSuspensionCancelsMove(t *testing.T) {
 }
 
 func TestInterruptedMoveResumes(t *testing.T) {
+	slow.Test(t)
 	for name, tt := range map[string]struct {
 		nodes     int
 		interrupt func(t *testing.T, m *nodetest.Mesh, a, b *nodetest.Cluster)
@@ -434,6 +437,7 @@ func TestCancelledMoveReturnsMessages(t *testing.T) {
 }
 
 func TestRemovingThePeerEndsAMove(t *testing.T) {
+	slow.Test(t)
 	for phase, keeper := range map[string]int{"switching": 0, "forwarding": 1} {
 		t.Run(phase, func(t *testing.T) {
 			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {

@@ -11,6 +11,7 @@ import (
 	"muster/feature/peering/relay"
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 )
 
 // parity is the setting of a scenario: a host who owns a members-only room, and a guest who is a member.
@@ -174,6 +175,7 @@ var parityScenarios = []struct {
 
 // TestPeerParity runs the same scenarios between two local users, and with a peer's user.
 func TestPeerParity(t *testing.T) {
+	slow.Test(t)
 	for _, where := range []string{"local", "peer"} {
 		t.Run(where, func(t *testing.T) {
 			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {

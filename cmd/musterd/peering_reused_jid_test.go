@@ -16,6 +16,7 @@ import (
 	"muster/feature/peering/move"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 	"muster/replication"
 )
 
@@ -53,6 +54,7 @@ func userHandledBy(t *testing.T, m *nodetest.Mesh, peer, c *nodetest.Cluster, h 
 }
 
 func TestReusedJIDWithLaggingSender(t *testing.T) {
+	slow.Test(t)
 	for _, lagging := range []string{replication.ControlLog, replication.MessageLog} {
 		t.Run(fmt.Sprint("message log ", lagging == replication.MessageLog), func(t *testing.T) {
 			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {

@@ -8,10 +8,12 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 )
 
 // Only the client's cluster notices an outage, as when the room's cluster was suspended. The room must learn that the client has left.
 func TestPeerRoomDropsDepartedOccupant(t *testing.T) {
+	slow.Test(t)
 	for _, kill := range []string{"before", "after"} {
 		t.Run("node failure "+kill, func(t *testing.T) {
 			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {

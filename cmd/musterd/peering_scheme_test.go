@@ -14,6 +14,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/admin/accountapi"
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 )
 
 // fromCUCM records users as synchronized from CUCM, with their directory URIs.
@@ -35,6 +36,7 @@ func awaitScheme(c *nodetest.Cluster) (s scheme.Status) {
 }
 
 func TestSchemeChange(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		c := m.Add("a", 3)
 		uris := map[string]string{"ann": "Ann.Lee@corp.test", "chain": "ann@sim.test", "same": "same@sim.test", "none": "",

@@ -27,6 +27,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/pwsapi"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -385,6 +386,7 @@ func TestPeerRepeatsAreDiscarded(t *testing.T) {
 }
 
 func TestPeerNodesAreKilled(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 3), m.Add("b", 3)
 		a.CreateUsers("alice")

@@ -16,6 +16,7 @@ import (
 	"muster/feature/peering/move"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/internal/testutil/slow"
 )
 
 func buildWall(c *nodetest.Cluster, x, y string) {
@@ -180,6 +181,7 @@ func TestRestoredUserLeavesAWallAtThePeersNextReport(t *testing.T) {
 
 // Bob is in a group of cluster a, which is unreachable when he is restored as robert.
 func TestRestoredUserStaysBehindAnUnreachablePeersWall(t *testing.T) {
+	slow.Test(t)
 	const pulled = 5 * time.Second // of virtual time, in which a change reaches every peer that it can reach
 
 	for _, steps := range []string{

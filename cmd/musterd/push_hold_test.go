@@ -7,6 +7,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/config"
+	"muster/internal/testutil/slow"
 )
 
 // wantNotifications checks a gateway's notifications of the next minute.
@@ -21,6 +22,7 @@ func wantNotifications(t *testing.T, gateway *nodetest.Client, want ...string) {
 
 // TestHeldPushOfPeerRoom reads one message at the desk, and loses the home node while the next is held.
 func TestHeldPushOfPeerRoom(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 1), m.Add("b", 3)
 		a.CreateUsers("host")

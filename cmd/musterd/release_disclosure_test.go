@@ -15,6 +15,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/monitor/health"
 	"muster/replication/backup"
 )
@@ -33,6 +34,7 @@ func onRelease19(t *testing.T, test func(*testing.T, *rig)) {
 }
 
 func TestDownloadsThatRelease19Ended(t *testing.T) {
+	slow.Test(t)
 	onRelease19(t, func(t *testing.T, r *rig) {
 		nodetest.Stop(t, r.nodes[0])
 		withEdges := node.Options{Config: r.confs[0], Release: version, Features: features(), Edges: modules.Edges(), Logger: nodetest.Logger()}

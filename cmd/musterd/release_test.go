@@ -38,6 +38,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/replication/backup"
 )
@@ -87,6 +88,7 @@ func TestDataDirectoriesOfTheReleases(t *testing.T) {
 }
 
 func TestKilledNodesOfTheReleases(t *testing.T) {
+	slow.Test(t)
 	eachFormat(t, firstKilledFormat, func(t *testing.T, folder string, check func(*testing.T, *rig)) {
 		r, stored := startOnDirectory(t, filepath.Join(folder, "killed.tar.gz"))
 		for name, last := range readJSON[map[log.Name]digests](t, filepath.Join(folder, "killed.json")) {
@@ -104,6 +106,7 @@ func TestKilledNodesOfTheReleases(t *testing.T) {
 }
 
 func TestBackupsOfTheReleases(t *testing.T) {
+	slow.Test(t)
 	eachFormat(t, 1, func(t *testing.T, folder string, check func(*testing.T, *rig)) {
 		r, _ := startOnBackup(t, backup.Input{Path: filepath.Join(folder, "backup.mbk")})
 		check(t, r)
@@ -113,6 +116,7 @@ func TestBackupsOfTheReleases(t *testing.T) {
 // TestArchivedLogsOfTheReleases restores the backup of an empty cluster to each moment for which the release has
 // computed the digests.
 func TestArchivedLogsOfTheReleases(t *testing.T) {
+	slow.Test(t)
 	for format := firstArchivingFormat; format <= len(formatChecks); format++ {
 		folder := filepath.Join(release, fmt.Sprint("format", format))
 		moments := readJSON[map[time.Time]map[log.Name]digests](t, filepath.Join(folder, "repository.json"))

@@ -12,6 +12,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 // askedOften are requests that features answer from the logs' states, and some that write to them.
@@ -34,6 +35,7 @@ var askedOften = []string{
 // TestEndsWhileBusy: a node that stops or dies while all of it is at work leaves nothing behind that
 // reads what is closed, which would end the process, and its data is whole at the next start.
 func TestEndsWhileBusy(t *testing.T) {
+	slow.Test(t)
 	nodetest.Real(t, "its clients never pause, so virtual time would not advance")
 	t.Parallel()
 	r := newRig(t, 1)

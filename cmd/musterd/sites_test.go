@@ -9,6 +9,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/cluster"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 )
 
@@ -109,6 +110,7 @@ func (s *stage) survive(probes []*nodetest.Client, lost ...*nodetest.Host) {
 
 // TestAnyTwoOfSixNodes kills each of the 15 pairs, including both nodes of a redundancy group.
 func TestAnyTwoOfSixNodes(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	perform(t, 6, func(s *stage) {
 		s.set("ha.fallback_delay", "0s")
@@ -125,6 +127,7 @@ func TestAnyTwoOfSixNodes(t *testing.T) {
 
 // TestSiteLossWithWitness loses each site in turn, with 80 ms round trip between sites.
 func TestSiteLossWithWitness(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, topology := range []string{"east west witness", "east east east west west west witness"} {
 		t.Run(topology, func(t *testing.T) {

@@ -7,6 +7,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	roster "muster/feature/contacts/roster/state"
+	"muster/internal/testutil/slow"
 )
 
 // followerUser creates a user whose home node does not lead the control log.
@@ -61,6 +62,7 @@ func expectSubscriptions(t *testing.T, from *nodetest.Cluster, cl *nodetest.Clie
 }
 
 func TestSubscriptionOutlivesItsProposer(t *testing.T) {
+	slow.Test(t)
 	for _, where := range []string{"local", "peer"} {
 		for _, action := range []string{"subscribe", "subscribed", "remove"} {
 			t.Run(where+"/"+action, func(t *testing.T) {

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"muster/internal/testutil/loopback"
+	"muster/internal/testutil/slow"
 )
 
 // countedCertificates counts the TLS handshakes that a server works on.
@@ -83,6 +84,7 @@ func (s *storm) logIn(i int) {
 }
 
 func TestHandshakesFollowCompletedLogins(t *testing.T) {
+	slow.Test(t)
 	const clients = 240
 	for congestion, slots := range map[int64]int64{1: slotsPerTurn, 4: slotsPerTurn / 4, 100: minSlots} {
 		simulateStorm(t, func(t *testing.T, s *storm) {
@@ -280,6 +282,7 @@ func (c distantConn) Write(b []byte) (int, error) {
 }
 
 func TestDistantClientsKeepTheClusterBusy(t *testing.T) {
+	slow.Test(t)
 	const clients, roundTrip = 400, 300 * time.Millisecond
 	for _, bindTime := range []time.Duration{5 * time.Millisecond, 50 * time.Millisecond} {
 		simulateStorm(t, func(t *testing.T, s *storm) {

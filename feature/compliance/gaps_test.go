@@ -14,6 +14,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/fsm/restore"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -97,6 +98,7 @@ func (c counted) ScanBack(t *fsm.Table, prefix, before []byte, fn func(k, v []by
 }
 
 func TestReadsOfAPageDoNotGrowWithHistory(t *testing.T) {
+	slow.Test(t)
 	const room, pageSize = "room@conference.example.com", 100
 	reads := func(visits int) (rows int) {
 		control, records, asked := newControl(t), newRecord(t), 0

@@ -5,6 +5,8 @@ import (
 	"os/exec"
 	"strings"
 	"testing"
+
+	"muster/internal/testutil/slow"
 )
 
 // scratch is a directory with copies of the CI scripts.
@@ -83,6 +85,7 @@ esac
 `
 
 func TestLongCheckResumes(t *testing.T) {
+	slow.Test(t)
 	if _, err := exec.LookPath("flock"); err != nil {
 		t.Skip("the checks need flock")
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/tools/go/packages"
 	"golang.org/x/tools/go/types/typeutil"
 
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -25,6 +26,7 @@ var belowServing = map[string]string{
 
 // TestOldVersionsOnlyInState: only log handlers and readers of stored data meet a version below log.ServingVersion.
 func TestOldVersionsOnlyInState(t *testing.T) {
+	slow.Test(t)
 	cfg := &packages.Config{Dir: "../..", Mode: packages.NeedName | packages.NeedSyntax | packages.NeedTypes | packages.NeedTypesInfo}
 	pkgs, err := packages.Load(cfg, "./...")
 	if err != nil {

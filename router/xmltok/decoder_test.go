@@ -8,6 +8,7 @@ import (
 	"testing"
 
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 )
 
 const header = `<?xml version='1.0'?><stream:stream xmlns='jabber:client' xmlns:stream='http://etherx.jabber.org/streams' to='example.com' version='1.0'>`
@@ -291,6 +292,7 @@ func TestRejections(t *testing.T) {
 }
 
 func TestAtTheLimit(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct{ name, in string }{
 		{"depth", strings.Repeat("<a>", 32) + strings.Repeat("</a>", 32)},
 		{"attributes", "<a" + attributes("b", 64) + "/>"},

@@ -16,10 +16,12 @@ import (
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/network/xmppclient"
+	"muster/internal/testutil/slow"
 )
 
 // TestCompany runs on real time, because its nodes are processes and one is killed.
 func TestCompany(t *testing.T) {
+	slow.Test(t)
 	p := Plan{Dir: folder(t), Domain: "demo.test", Nodes: 3, People: true, Ports: freePorts(t)}
 	interruptSetup(t, p)
 

@@ -17,6 +17,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/storage/backupstore"
 	"muster/internal/storage/bucket/buckettest"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 	"muster/replication/backup"
 )
@@ -160,6 +161,7 @@ func (d *damageLab) spoil(file, how string, random *rand.Rand) {
 // TestRepositoryDamage: whatever happens to an object, every restore stays exact or an alarm is raised: within two
 // minutes if a listing shows the damage, and otherwise with the next full backup.
 func TestRepositoryDamage(t *testing.T) {
+	slow.Test(t)
 	for _, o := range repositoryObjects {
 		for _, how := range []string{"removed", "truncated", "changed"} {
 			if how == "removed" || !o.empty {
@@ -212,6 +214,7 @@ func testRepositoryDamage(t *testing.T, kind, how string) {
 
 // TestLostSSTableFailsTheCheck: in each kind of store, the check fails until a full backup has replaced the file.
 func TestLostSSTableFailsTheCheck(t *testing.T) {
+	slow.Test(t)
 	inEachStore(t, func(l *lab, store backupstore.Store) {
 		d := newDamageLab(l, store)
 		d.work()
@@ -253,7 +256,10 @@ func newBucketLab(t *testing.T) (*damageLab, *buckettest.Store) {
 	return newDamageLab(l, store), s3
 }
 
-func TestBucketRefusesBackupRequests(t *testing.T) { nodetest.Run(t, testBucketRefusesBackupRequests) }
+func TestBucketRefusesBackupRequests(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testBucketRefusesBackupRequests)
+}
 
 func testBucketRefusesBackupRequests(t *testing.T) {
 	d, s3 := newBucketLab(t)

@@ -20,6 +20,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
+	"muster/internal/testutil/slow"
 	"muster/router"
 )
 
@@ -60,7 +61,10 @@ func awaitBackupHealth(t *testing.T, text string, nodes ...*machine) {
 }
 
 // TestBackupScheduleMoves: three nodes share a directory, and the fourth has its own.
-func TestBackupScheduleMoves(t *testing.T) { nodetest.Run(t, testBackupScheduleMoves) }
+func TestBackupScheduleMoves(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testBackupScheduleMoves)
+}
 
 func testBackupScheduleMoves(t *testing.T) {
 	shared, own, mount := t.TempDir(), t.TempDir(), filepath.Join(t.TempDir(), "mount")
@@ -178,6 +182,7 @@ func TestScheduledBackupWaitsForAManualOne(t *testing.T) {
 }
 
 func TestOverdueBackupIsWrittenByAnotherNode(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, testOverdueBackupIsWrittenByAnotherNode)
 }
 

@@ -40,6 +40,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/security/certs"
 	"muster/internal/storage/backupfile"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/router/presencestore"
 )
@@ -310,6 +311,7 @@ var (
 
 // TestRoutesByRole: nobody gets at more than their role is for.
 func TestRoutesByRole(t *testing.T) {
+	slow.Test(t)
 	d := newDesk(t)
 	sessions := d.sessions()
 	values := strings.NewReplacer("{$}", "", "{user}", "alice@"+operatetest.Domain, "{node}", "node2", "{id}", "none", "{name}", "room", "{room}", "lobby", "{group}", "desk", "{integration}", "ldap")
@@ -349,6 +351,7 @@ func TestRoutesByRole(t *testing.T) {
 
 // TestOperationsByRole: the pages of features hold to what the operations declare.
 func TestOperationsByRole(t *testing.T) {
+	slow.Test(t)
 	d := newDesk(t)
 	sessions := d.sessions()
 	for _, o := range d.Operations() {

@@ -7,6 +7,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/user"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 )
 
@@ -29,6 +30,7 @@ func (l *lab) growToFive() (loseQuorum func() (stopped []*machine)) {
 }
 
 func TestStopWaitsForAnotherReadyNode(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		const devices = 8
 		l := newLab(t, "local")
@@ -64,6 +66,7 @@ func TestStopWaitsForAnotherReadyNode(t *testing.T) {
 }
 
 func TestDrainBeforeStopOutlastsAShortOutage(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		l := newLab(t, "local")
 		loseQuorum := l.growToFive()

@@ -16,6 +16,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 func (b *bank) create(name string) error {
@@ -75,6 +76,7 @@ func testRegistrationsCauseFewSearches(t *testing.T) {
 }
 
 func TestNewAccountsStartBehindUnknownWalls(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, testNewAccountsStartBehindUnknownWalls)
 }
 
@@ -180,7 +182,10 @@ func testImportKeepsMemberPresumed(t *testing.T) {
 	}
 }
 
-func TestFirstLoginsShareReadings(t *testing.T) { nodetest.Run(t, testFirstLoginsShareReadings) }
+func TestFirstLoginsShareReadings(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testFirstLoginsShareReadings)
+}
 
 func testFirstLoginsShareReadings(t *testing.T) {
 	const users, groupSearches = 1000, 60

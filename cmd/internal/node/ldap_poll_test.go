@@ -7,10 +7,14 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/user"
+	"muster/internal/testutil/slow"
 )
 
 // TestLDAPPollOfLargeSite: a site whose entries are listed revokes access with the next poll, also if the listing fails.
-func TestLDAPPollOfLargeSite(t *testing.T) { nodetest.Run(t, testLDAPPollOfLargeSite) }
+func TestLDAPPollOfLargeSite(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testLDAPPollOfLargeSite)
+}
 
 func testLDAPPollOfLargeSite(t *testing.T) {
 	b := newBank(t)

@@ -17,6 +17,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 // withholding is a secrecy with the text that the alarms must then contain; "": it leaves nothing unknown by itself.
@@ -50,7 +51,10 @@ func withholdings() (all []withholding) {
 }
 
 // TestLDAPWithholdsAtRandom: nobody gains access or leaves a wall, and alarms last as long as something is unknown.
-func TestLDAPWithholdsAtRandom(t *testing.T) { nodetest.Run(t, testLDAPWithholdsAtRandom) }
+func TestLDAPWithholdsAtRandom(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testLDAPWithholdsAtRandom)
+}
 
 func testLDAPWithholdsAtRandom(t *testing.T) {
 	b := newBank(t)
@@ -203,7 +207,10 @@ func testRestrictedLDAPAccount(t *testing.T) {
 	})
 }
 
-func TestLDAPLoginsWithoutPolling(t *testing.T) { nodetest.Run(t, testLDAPLoginsWithoutPolling) }
+func TestLDAPLoginsWithoutPolling(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testLDAPLoginsWithoutPolling)
+}
 
 func testLDAPLoginsWithoutPolling(t *testing.T) {
 	b := newBank(t)

@@ -14,6 +14,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
+	"muster/internal/testutil/slow"
 	"muster/replication/backup"
 )
 
@@ -44,6 +45,7 @@ func (l *lab) archived(store backupstore.Store, after string) (base string, unti
 // TestPointInTimeRestore: in each kind of store, a restore brings back a deleted user with a file that no full backup
 // has, even after retention has run, and lists what it undoes.
 func TestPointInTimeRestore(t *testing.T) {
+	slow.Test(t)
 	inEachStore(t, func(l *lab, store backupstore.Store) {
 		t := l.t
 		l.scheduleBackups(labPassphrase)

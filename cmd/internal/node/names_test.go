@@ -19,6 +19,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 func (l *lab) createWithEmail(name, email string) {
@@ -52,7 +53,10 @@ func (p *labIdP) chatAs(name string) string {
 }
 
 // TestNames presents every form of a name to every interface, under both schemes, at the user's cluster and at its peer.
-func TestNames(t *testing.T) { nodetest.Run(t, testNames) }
+func TestNames(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testNames)
+}
 
 func testNames(t *testing.T) {
 	front, home := newLab(t, "local"), newLab(t, "local")

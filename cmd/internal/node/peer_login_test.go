@@ -22,6 +22,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 )
 
 // loginOutcome matches the element that ends an attempt.
@@ -89,7 +90,10 @@ func (l *lab) expect(what, got, want string) {
 }
 
 // TestLoginAtPeer: lea's account is on the cluster home, and her clients connect to the cluster front.
-func TestLoginAtPeer(t *testing.T) { nodetest.Run(t, testLoginAtPeer) }
+func TestLoginAtPeer(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testLoginAtPeer)
+}
 
 func testLoginAtPeer(t *testing.T) {
 	front, home := newLab(t, "local"), newLab(t, "local")

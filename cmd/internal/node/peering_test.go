@@ -27,6 +27,7 @@ import (
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
 	"muster/internal/testutil/simnet"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/replication/backup"
 	"muster/replication/mesh"
@@ -213,6 +214,7 @@ func BenchmarkPeering(b *testing.B) {
 }
 
 func TestOutdatedPeerRaisesAnAlarm(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		network := simnet.New(1)
 		a := newPeerCluster(t, resolver{network.Host("a.test")}, "a.test")

@@ -12,6 +12,7 @@ import (
 	"muster/feature/operations/backups"
 	"muster/feature/operations/notify"
 	"muster/fsm/config"
+	"muster/internal/testutil/slow"
 	"muster/router"
 )
 
@@ -58,6 +59,7 @@ func (m *machine) restart(draining, away time.Duration) {
 }
 
 func TestPlannedWorkSendsNoAlarm(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		s := newQuietSite(t)
 		s.nodes[1].restart(0, time.Second)

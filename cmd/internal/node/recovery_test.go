@@ -16,6 +16,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
@@ -102,7 +103,10 @@ func machines(t *testing.T, count int, features ...func() router.Feature) []*mac
 }
 
 // TestSiteRecovery loses three of five nodes. Each survivor has the most advanced copy of one log.
-func TestSiteRecovery(t *testing.T) { nodetest.Run(t, testSiteRecovery) }
+func TestSiteRecovery(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testSiteRecovery)
+}
 
 func testSiteRecovery(t *testing.T) {
 	all := machines(t, 5)

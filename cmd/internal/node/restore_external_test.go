@@ -26,6 +26,7 @@ import (
 	"muster/internal/storage/backupstore"
 	"muster/internal/storage/bucket/buckettest"
 	"muster/internal/storage/fileserver/fileservertest"
+	"muster/internal/testutil/slow"
 	"muster/replication/backup"
 	"muster/replication/pki"
 )
@@ -149,7 +150,10 @@ func testTrialRestore(t *testing.T) {
 }
 
 // TestStoredBackups: in each kind of store, backups share their files, retention frees them, and a restore reads them.
-func TestStoredBackups(t *testing.T) { inEachStore(t, testStoredBackups) }
+func TestStoredBackups(t *testing.T) {
+	slow.Test(t)
+	inEachStore(t, testStoredBackups)
+}
 
 func inEachStore(t *testing.T, test func(*lab, backupstore.Store)) {
 	for kind, configure := range map[string]func(l *lab) (backupstore.Store, error){

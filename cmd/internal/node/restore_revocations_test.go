@@ -12,10 +12,12 @@ import (
 	"muster/fsm/user"
 	"muster/internal/operation"
 	"muster/internal/storage/backupstore"
+	"muster/internal/testutil/slow"
 	"muster/replication/backup"
 )
 
 func TestRestoreRepeatsRevocations(t *testing.T) {
+	slow.Test(t)
 	for _, mode := range []string{"point in time", "full backup only", "undone"} {
 		t.Run(mode, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T) { testRestoreRepeatsRevocations(t, mode) })

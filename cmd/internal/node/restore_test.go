@@ -45,6 +45,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/operation"
 	"muster/internal/storage/fileserver/fileservertest"
+	"muster/internal/testutil/slow"
 	"muster/internal/testutil/xmpptest"
 	"muster/monitor"
 	"muster/replication/backup"
@@ -288,7 +289,10 @@ func (l *lab) seedGroupChat() {
 }
 
 // TestRestoreGivesBackTheService fills every feature, backs up, destroys the cluster, restores it and compares.
-func TestRestoreGivesBackTheService(t *testing.T) { nodetest.Run(t, testRestoreGivesBackTheService) }
+func TestRestoreGivesBackTheService(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testRestoreGivesBackTheService)
+}
 
 func testRestoreGivesBackTheService(t *testing.T) {
 	l := newLab(t, "cucm")
@@ -363,6 +367,7 @@ func filledTables() []string {
 
 // TestRestoreTestIsComplete fails for a table, secret or derived credential that TestRestoreGivesBackTheService does not cover.
 func TestRestoreTestIsComplete(t *testing.T) {
+	slow.Test(t)
 	covered := append(filledTables(), strings.Fields(strings.Join(slices.Collect(maps.Keys(otherTables)), " "))...)
 	for _, m := range slices.Concat(modules.Control(), modules.Message()) {
 		for _, table := range m.Tables {

@@ -6,6 +6,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	message "muster/feature/messaging/message/state"
+	"muster/internal/testutil/slow"
 	"muster/internal/testutil/xmpptest"
 )
 
@@ -24,6 +25,7 @@ func (l *chatLab) refuseClients(d time.Duration) {
 }
 
 func TestRefusedClientKeepsItsSession(t *testing.T) {
+	slow.Test(t)
 	disconnected := func(t *testing.T) *chatLab {
 		l := newChatLab(t, laptopChat)
 		l.set("c2s.resume_timeout", "1m")

@@ -22,6 +22,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 // A grantKind is something long-lived that the server hands out. A feature that adds one adds a row.
@@ -217,6 +218,7 @@ func reuseUserID(decision string) func(*lab) func() {
 // TestRevocation fires every trigger on a node that has granted one of everything. What depends on the lost right must
 // end and stay ended when the right is restored; everything else must keep working.
 func TestRevocation(t *testing.T) {
+	slow.Test(t)
 	for _, trigger := range revocationTriggers {
 		nodetest.Subtest(t, trigger.name, func(t *testing.T) { testRevocation(newLab(t, trigger.account), trigger) })
 	}

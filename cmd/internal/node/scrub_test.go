@@ -12,6 +12,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/user"
 	"muster/internal/storage/backupstore"
+	"muster/internal/testutil/slow"
 	"muster/replication/backup"
 )
 
@@ -37,7 +38,10 @@ func filesWith(dir, text string) (found string) {
 }
 
 // TestPurgedDataLeavesTheDisk searches the bytes of the data directory, and of what the backups unpack to.
-func TestPurgedDataLeavesTheDisk(t *testing.T) { nodetest.Run(t, testPurgedDataLeavesTheDisk) }
+func TestPurgedDataLeavesTheDisk(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testPurgedDataLeavesTheDisk)
+}
 
 func testPurgedDataLeavesTheDisk(t *testing.T) {
 	l, store := newLab(t, "local"), backupstore.Directory{Path: t.TempDir()}

@@ -19,6 +19,7 @@ import (
 	"muster/fsm/audit"
 	"muster/fsm/config"
 	"muster/fsm/restore"
+	"muster/internal/testutil/slow"
 )
 
 // The ways in which a labSIEM treats a connection.
@@ -138,7 +139,10 @@ func (l *lab) awaitAlarmText(text string, want bool) {
 	l.await(fmt.Sprint("alarm ", text, " is not ", want), func() bool { return l.alarmed(text) == want })
 }
 
-func TestSIEM(t *testing.T) { nodetest.Run(t, testSIEM) }
+func TestSIEM(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testSIEM)
+}
 
 func testSIEM(t *testing.T) {
 	l := newLab(t, "local")

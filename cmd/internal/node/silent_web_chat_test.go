@@ -14,6 +14,7 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
+	"muster/internal/testutil/slow"
 )
 
 const (
@@ -87,6 +88,7 @@ func (l *chatLab) after(d time.Duration, offline bool) {
 }
 
 func TestSilentWebChatGoesOffline(t *testing.T) {
+	slow.Test(t)
 	for name, prepare := range map[string]func(*chatLab){
 		"visible tab":        func(*chatLab) {},
 		"hidden tab":         func(l *chatLab) { l.lea.Exchange(csiInactive, "") },
@@ -104,6 +106,7 @@ func TestSilentWebChatGoesOffline(t *testing.T) {
 }
 
 func TestSilentWebChatMissesNoMessage(t *testing.T) {
+	slow.Test(t)
 	for _, archive := range []string{"always", "never"} {
 		nodetest.Subtest(t, "archive "+archive, func(t *testing.T) {
 			l := newChatLab(t, laptopChat)
@@ -142,6 +145,7 @@ func TestWebChatWithoutTimersStaysOnline(t *testing.T) {
 }
 
 func TestInactivePhoneIsNotProbed(t *testing.T) {
+	slow.Test(t)
 	nodetest.Subtest(t, "web chat", func(t *testing.T) {
 		l := newChatLab(t, phoneChat)
 		l.lea.Exchange(csiInactive, "")
@@ -163,6 +167,7 @@ func TestInactivePhoneIsNotProbed(t *testing.T) {
 }
 
 func TestResponsiveWebChatKeepsItsResumeTimeout(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		l := newChatLab(t, laptopChat)
 		l.after(time.Minute, false)

@@ -18,10 +18,14 @@ import (
 	"muster/fsm/user"
 	"muster/internal/admin/ssoapi"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 // TestSSO runs its parts in order on one node.
-func TestSSO(t *testing.T) { nodetest.Run(t, testSSO) }
+func TestSSO(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testSSO)
+}
 
 func testSSO(t *testing.T) {
 	l := newLab(t, "local")

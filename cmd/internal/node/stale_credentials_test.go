@@ -16,6 +16,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/edges"
 	"muster/fsm/config"
+	"muster/internal/testutil/slow"
 	"muster/replication"
 	"muster/store"
 )
@@ -100,6 +101,7 @@ func testPartitionedNodeRefusesAdministration(t *testing.T) {
 }
 
 func TestNodeThatIsBehindAcceptsNoCredentials(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		leader, behind := machines(t, 2)[0], newMachine(t, "n3")
 		behind.host.UseMemory()

@@ -17,6 +17,7 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/monitor"
 	"muster/replication"
@@ -296,6 +297,7 @@ func TestVersionIsRaisedAfterTheRollbackPeriod(t *testing.T) {
 }
 
 func TestRaiseWaitsForANodeThatIsDown(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		m := newMachine(t, "n1")
 		m.seedRelease(log.ServingVersion)

@@ -12,6 +12,7 @@ import (
 	"muster/feature/presence/endtime"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -64,6 +65,7 @@ func (c *client) tryChoice(id, payload string) *stanza.Packet {
 }
 
 func TestAbsence(t *testing.T) {
+	slow.Test(t)
 	for name, play := range map[string]func(w *world, bob *client){
 		"the help desk sets and clears it": func(w *world, bob *client) {
 			w.step(setLeave + " until=2000-01-18T00:00:00+01:00 deputy=Carol")

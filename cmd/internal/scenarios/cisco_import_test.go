@@ -28,6 +28,7 @@ import (
 	"muster/internal/migrate"
 	"muster/internal/migrate/cisco"
 	"muster/internal/testutil/freeport"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -39,6 +40,7 @@ type ciscoRig struct {
 }
 
 func TestCiscoImport(t *testing.T) {
+	slow.Test(t)
 	server := postgrestest.Start(t, freeport.Address(t))
 	fixture := func(name string) string {
 		text, err := os.ReadFile("../../../testdata/cisco/" + name)

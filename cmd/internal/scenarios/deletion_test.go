@@ -26,6 +26,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/storage/bucket/buckettest"
 	"muster/internal/testutil/simnet"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 )
 
@@ -143,6 +144,7 @@ func bucketOutsideBubble(t *testing.T) *buckettest.Store {
 }
 
 func TestEveryDeletionSparesProtectedData(t *testing.T) {
+	slow.Test(t)
 	var rows []string
 	for _, path := range deletionPaths {
 		rows = append(rows, path.name)
@@ -218,6 +220,7 @@ func TestAttachmentsEndWithTheirRecords(t *testing.T) {
 
 // TestReleasedHoldWaits: a hold outlasts its release by the grace period, during which the release can be undone.
 func TestReleasedHoldWaits(t *testing.T) {
+	slow.Test(t)
 	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
 		for name, undo := range map[string]func(){
 			"canceled": func() {
@@ -268,6 +271,7 @@ func TestHarmlessRetentionChanges(t *testing.T) {
 
 // TestPeersKeepTheirAttachments: a file stays while a peer is silent or has a record of it, and only its exports get it.
 func TestPeersKeepTheirAttachments(t *testing.T) {
+	slow.Test(t)
 	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
 		alarmed := func() bool {
 			return slices.ContainsFunc(w.uploads().Alarms(), func(a monitor.Alarm) bool { return a.Name == "files-peer" })

@@ -12,6 +12,7 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -197,6 +198,7 @@ func TestFollowedMembersChange(t *testing.T) {
 }
 
 func TestFollowLargeGroup(t *testing.T) {
+	slow.Test(t)
 	inHospital(t, func(h hospital) {
 		var crowd []string
 		resize := func(members int) {

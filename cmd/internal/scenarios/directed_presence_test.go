@@ -4,11 +4,14 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"muster/internal/testutil/slow"
 )
 
 // TestDirectedPresenceThroughLongSleep: clients sleep beyond the grace period while nodes stop or crash. The sender,
 // cat, is at node 2, and the recipient, bob, at node 3.
 func TestDirectedPresenceThroughLongSleep(t *testing.T) {
+	slow.Test(t)
 	for i, script := range []string{
 		"direct; read; kill 2; sleep; read; cat 1",
 		"direct; read; kill 2; sleep; bob 1; cat 1",

@@ -10,6 +10,7 @@ import (
 	"muster/feature/presence/composed"
 	"muster/feature/presence/endtime"
 	"muster/internal/admin/composedapi"
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -64,6 +65,7 @@ func (w *world) wantEnd(watcher *client, resource string, state composed.State, 
 }
 
 func TestEndTimes(t *testing.T) {
+	slow.Test(t)
 	var unknown time.Time
 	for name, play := range map[string]func(w *world, bob *client){
 		"meetings within five minutes are one": func(w *world, bob *client) {
@@ -236,6 +238,7 @@ func TestUnreachableSessionIsAway(t *testing.T) {
 
 // TestMeetingsEndWithoutLogEntries counts the entries of both logs while the meetings of many users end.
 func TestMeetingsEndWithoutLogEntries(t *testing.T) {
+	slow.Test(t)
 	synctest.Test(t, func(t *testing.T) {
 		w := newCluster(t, 3)
 		defer w.close()

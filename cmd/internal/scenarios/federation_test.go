@@ -14,6 +14,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -176,6 +177,7 @@ func TestPartnersAreToldOfItems(t *testing.T) {
 
 // TestMessagesWaitForPartners: what was acknowledged reaches a server that was away, once and in order, or comes back.
 func TestMessagesWaitForPartners(t *testing.T) {
+	slow.Test(t)
 	withPartner(t, func(w *world, p *partner) {
 		alice := w.login("alice/desk")
 		say := func(text string) {

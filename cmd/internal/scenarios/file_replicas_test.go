@@ -18,6 +18,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/storage/blob"
 	"muster/internal/storage/bucket/buckettest"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 )
 
@@ -291,6 +292,7 @@ func TestSilentNodeIsNotReportedHealthy(t *testing.T) {
 }
 
 func TestScrub(t *testing.T) {
+	slow.Test(t)
 	withFiles(t, []string{"", ""}, func(t *testing.T, c *fileCluster) {
 		c.set("files.scrub_rate", "1")
 		id := c.upload(1, 4<<20)

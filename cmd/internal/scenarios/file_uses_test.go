@@ -7,6 +7,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -75,6 +76,7 @@ func (s sharer) separateFromBen() {
 }
 
 func TestFileStaysUntilItsLastRetraction(t *testing.T) {
+	slow.Test(t)
 	for _, to := range [][2]string{
 		{"ben", farRoom}, {"ben", nearRoom}, {"ben", "pat"}, {farRoom, nearRoom}, {nearRoom, farRoom}, {farRoom, "ben"},
 	} {
@@ -101,6 +103,7 @@ func TestFileStaysUntilItsLastRetraction(t *testing.T) {
 }
 
 func TestFileStaysWhileItsUseIsUnknown(t *testing.T) {
+	slow.Test(t)
 	withSharer(t, "an unarchived message just before the retraction", func(s sharer) {
 		retract := s.attach("ben")
 		s.rig.send("ann", "%s", directXML("tara", "2", attachmentXML(plainFile)+"<no-permanent-store xmlns='urn:xmpp:hints'/>"))
@@ -140,6 +143,7 @@ func TestFileStaysWhileItsUseIsUnknown(t *testing.T) {
 }
 
 func TestFileRetractionBehindWall(t *testing.T) {
+	slow.Test(t)
 	for to, refusal := range map[string]string{"ben": router.WallText, nearRoom: "not-acceptable"} {
 		withSharer(t, to, func(s sharer) {
 			s.rig.room = jid.MustParse(nearRoom)

@@ -13,6 +13,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -43,6 +44,7 @@ func TestFilesExpire(t *testing.T) {
 
 // TestFilesOfDeletedUser: recipients can download them until the user is purged.
 func TestFilesOfDeletedUser(t *testing.T) {
+	slow.Test(t)
 	for name, purged := range map[string]bool{"the retention period ends": false, "purged": true} {
 		t.Run(name, func(t *testing.T) {
 			withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {

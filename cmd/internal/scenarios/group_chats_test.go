@@ -11,6 +11,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -104,6 +105,7 @@ func TestGroupChats(t *testing.T) {
 }
 
 func TestGroupChatsExpire(t *testing.T) {
+	slow.Test(t)
 	withGroupChats(t, "with their last message", log.NewestVersion, func(m *mucRig) {
 		m.mustMessage(cluster.MessageVersionEntry(log.NewestVersion))
 		m.step("do room.create room=unnamed@conference." + domain + " members_only=true hidden=true owner=" + at("alice"))

@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -44,6 +45,7 @@ func withAbsentAlice(t *testing.T, play func(w alertWorld)) {
 
 // TestOneRuleForAlerts: the open page, Web Push and the app agree, whatever pauses the alerts.
 func TestOneRuleForAlerts(t *testing.T) {
+	slow.Test(t)
 	silentIn := func(w alertWorld, what string) {
 		w.desk.choose("alerts", "<alerts xmlns='urn:muster:chat' silent-in-"+what+"='true'/>")
 	}
@@ -111,6 +113,7 @@ func TestCallsAndMeetingsAlertByDefault(t *testing.T) {
 }
 
 func TestQuietHours(t *testing.T) {
+	slow.Test(t)
 	for name, play := range map[string]func(w alertWorld){
 		"what is read meanwhile is not counted": func(w alertWorld) {
 			w.bob.write("one")

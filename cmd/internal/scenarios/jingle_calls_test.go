@@ -13,6 +13,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 )
 
 const (
@@ -199,6 +200,7 @@ func TestJingleCall(t *testing.T) {
 }
 
 func TestJingleCallEndedByServer(t *testing.T) {
+	slow.Test(t)
 	for _, c := range []struct {
 		name, reason string
 		cause        func(w *jingleWorld)

@@ -21,6 +21,7 @@ import (
 	"muster/feature/presence/caps"
 	"muster/fsm/user"
 	"muster/internal/outside"
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -166,6 +167,7 @@ func withMail(t *testing.T, play func(w *mailWorld)) {
 }
 
 func TestMissedEmail(t *testing.T) {
+	slow.Test(t)
 	const due = 17 * time.Minute
 	for name, play := range map[string]func(w *mailWorld){
 		"one email after 15 minutes, and then one an hour": func(w *mailWorld) {
@@ -340,6 +342,7 @@ func TestMissedEmail(t *testing.T) {
 
 // TestMissedEmailSurvivesFailover kills each node in one run, so one run kills the job's.
 func TestMissedEmailSurvivesFailover(t *testing.T) {
+	slow.Test(t)
 	for node := range 3 {
 		t.Run(fmt.Sprint("node ", node+1), func(t *testing.T) {
 			withMail(t, func(w *mailWorld) {
@@ -358,6 +361,7 @@ func TestMissedEmailSurvivesFailover(t *testing.T) {
 }
 
 func TestMissedEmailKeepsItsRate(t *testing.T) {
+	slow.Test(t)
 	withMail(t, func(w *mailWorld) {
 		const users = 40
 		w.step("set chat.email_rate 10") // more than the daily limit of this mail server allows

@@ -13,6 +13,7 @@ import (
 	"muster/feature/messaging/message/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -192,6 +193,7 @@ func TestSessionOfAWithdrawnNodeResumes(t *testing.T) {
 // TestPlannedStopDeliversOnce: clients of a stopping node get every chat message, room message and carbon copy exactly
 // once, wherever the home and the room are, and whether they resume before or after the node is down.
 func TestPlannedStopDeliversOnce(t *testing.T) {
+	slow.Test(t)
 	eachSeed(t, 40, chatThroughStop)
 }
 

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/router/session"
 	"muster/router/stanza"
 )
@@ -82,6 +83,7 @@ func withWatcher(t *testing.T, home int, test func(t *testing.T, bob *watchingCl
 }
 
 func TestResumptionSendsWhatChanged(t *testing.T) {
+	slow.Test(t)
 	nothing := func(*watchingClient) {}
 	for name, tc := range map[string]struct {
 		before, after func(*watchingClient) // the crash

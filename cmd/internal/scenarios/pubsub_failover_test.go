@@ -8,11 +8,13 @@ import (
 	"time"
 
 	pubsub "muster/feature/messaging/pubsub/state"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
 // TestResumptionSendsMissedPEPData: after a crash, a client gets the last items and views that have changed, and no others.
 func TestResumptionSendsMissedPEPData(t *testing.T) {
+	slow.Test(t)
 	const view, room = "storage:bookmarks", "a@conference.example.com"
 	nodes := []string{view, "urn:contact", "urn:own"}
 	features := []string{view + "+notify", "urn:contact+notify", "urn:own+notify"}

@@ -14,6 +14,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -196,6 +197,7 @@ func TestSubscriptionWithoutProposerReachesPartner(t *testing.T) {
 
 // TestQueueOfRemovedPartner: messages for a domain that is no longer a partner bounce when they expire.
 func TestQueueOfRemovedPartner(t *testing.T) {
+	slow.Test(t)
 	withPartner(t, func(w *world, p *partner) {
 		alice := w.login("alice/desk")
 		p.turn(true)

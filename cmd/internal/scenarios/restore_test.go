@@ -11,6 +11,7 @@ import (
 	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/router/jobs"
 	"muster/router/stanza"
@@ -44,6 +45,7 @@ func (w *world) markRestored() {
 }
 
 func TestUnconfirmedRestoreSendsNothingToPartners(t *testing.T) {
+	slow.Test(t)
 	withPartner(t, func(w *world, p *partner) {
 		for _, n := range w.nodes {
 			go n.router.Jobs().Run(w.t.Context(), func(where jobs.Placement) bool { return where == jobs.EveryNode })
@@ -85,6 +87,7 @@ func TestUnconfirmedRestoreSendsNothingToPartners(t *testing.T) {
 }
 
 func TestUnconfirmedRestoreSendsNothingOverSIP(t *testing.T) {
+	slow.Test(t)
 	g, alice := federatedWith(t, 1, "simple")
 	inbound, _ := g.befriend(alice, g.partner(1), sipPat)
 	_ = g.services[1].Stop(context.Background())

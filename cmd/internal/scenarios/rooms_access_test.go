@@ -14,6 +14,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -180,6 +181,7 @@ func (m *mucRig) rights(who string) string {
 
 // TestRoomAccess tries every access path for each kind of room and user (S50).
 func TestRoomAccess(t *testing.T) {
+	slow.Test(t)
 	const all = "list read archive join speak register"
 	for _, c := range []struct{ options, who, setup, want string }{
 		{"", "bob", "", all},

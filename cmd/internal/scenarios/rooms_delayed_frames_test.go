@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -67,6 +68,7 @@ func part(c *client, room jid.JID, nick string) {
 // TestRoomFramesAcrossHomeMoves delays each kind of frame on each link of bob's first home, A. His home moves to B, where a
 // later update supersedes the frame, and back to A. The room, bob's client and the room's next node must end up agreeing.
 func TestRoomFramesAcrossHomeMoves(t *testing.T) {
+	slow.Test(t)
 	type scene struct {
 		w          *world
 		room       jid.JID
@@ -164,6 +166,7 @@ func (d *device) received() []*stanza.Packet {
 
 // TestRoomStateAfterResumption: while erin's connection is down, the room changes and nodes fail. She resumes at another node.
 func TestRoomStateAfterResumption(t *testing.T) {
+	slow.Test(t)
 	kick := func(m *mucRig) {
 		m.has(m.iq("alice", "set", "<query xmlns='"+nsMUC+"#admin'><item nick='erin' role='none'/></query>"), iqAccepted)
 	}

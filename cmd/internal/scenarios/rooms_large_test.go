@@ -14,6 +14,7 @@ import (
 	"muster/feature/messaging/rooms"
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/monitor/health"
 	"muster/router"
 	"muster/router/stanza"
@@ -276,6 +277,7 @@ func TestNicknameChangesAreRateLimited(t *testing.T) {
 
 // TestCrowdJoinsAtOnce also moves the room, whose copy exceeds a link frame, and checks the attendance records.
 func TestCrowdJoinsAtOnce(t *testing.T) {
+	slow.Test(t)
 	const crowd, seats = 2000, 1900
 	settings := []string{"rooms.max_occupants", fmt.Sprint(seats), "rooms.archive_joins", "true", "compliance.enabled", "true"}
 	withAttendees(t, crowd, settings, func(t *testing.T, w *world, all []*attendee) {
@@ -334,6 +336,7 @@ func TestPlannedStopResendsOnlyChanges(t *testing.T) {
 
 // TestOccupantListsConverge: occupants come, go and change around the threshold while a node stops or crashes.
 func TestOccupantListsConverge(t *testing.T) {
+	slow.Test(t)
 	eachSeed(t, 40, func(t *testing.T, rng *rand.Rand) {
 		const threshold = 6
 		w := newCluster(t, 3)

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -143,6 +144,7 @@ func (d *device) move(node uint32) error {
 // TestEverybodyHearsTheSame: people talk in a room while clients go from node to node and a node dies.
 // All hear all of it in the log's order, and once, but for clients of the dead node: only that knew what they had.
 func TestEverybodyHearsTheSame(t *testing.T) {
+	slow.Test(t)
 	eachSeed(t, 30, talkAndMove)
 }
 

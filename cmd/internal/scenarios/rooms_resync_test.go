@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -192,6 +193,7 @@ func TestRoomThatLostItsNumberingResetsSessions(t *testing.T) {
 
 // TestTooManyMissedDeparturesResetTheSession: a client that has kept up is not affected.
 func TestTooManyMissedDeparturesResetTheSession(t *testing.T) {
+	slow.Test(t)
 	withAttendees(t, 3, []string{"presence.max_updates", "0"}, func(t *testing.T, w *world, all []*attendee) {
 		awake, sleeper, restless := all[0], all[1], all[2]
 		w.step("home u0 3")

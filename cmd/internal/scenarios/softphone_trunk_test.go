@@ -7,6 +7,7 @@ import (
 	"time"
 
 	records "muster/feature/records/state"
+	"muster/internal/testutil/slow"
 )
 
 // What a trunk sends within a dialog: identities, reasons, bodies and reliable provisional responses.
@@ -264,6 +265,7 @@ func TestSoftphoneRecordFailure(t *testing.T) {
 }
 
 func TestSoftphoneTrunkMessages(t *testing.T) {
+	slow.Test(t)
 	const g729 = "a=rtpmap:18 G729/8000\r\n"
 	withSoftphone(t, "sources", func(w *softphoneWorld) {
 		w.step("set softphone.trunks 127.0.0.1:5090/udp 127.0.0.3:5090/udp")

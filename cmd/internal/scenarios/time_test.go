@@ -14,6 +14,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -29,6 +30,7 @@ func (w *world) wantTimeAlarms(want ...string) {
 }
 
 func TestDeletionWaitsAfterAJump(t *testing.T) {
+	slow.Test(t)
 	for name, c := range map[string]struct {
 		files    fileSetup
 		settings []string

@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -180,6 +181,7 @@ func runDelivery(t *testing.T, row transportRow, test func(d *delivery)) {
 
 // TestTransports: on every transport, a message is delivered or bounced, and never blocks those behind it.
 func TestTransports(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, row := range transportRows {
 		for name, test := range deliveryCases {

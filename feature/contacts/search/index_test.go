@@ -20,6 +20,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -155,6 +156,7 @@ func TestPinyinDisplacesNobody(t *testing.T) {
 }
 
 func TestIndexEqualsScan(t *testing.T) {
+	slow.Test(t)
 	for name, size := range map[string]int{"few accounts": 10, "more than a search returns": 1500} {
 		t.Run(name, func(t *testing.T) {
 			a, truncated := newAccounts(t, uint64(size)), false

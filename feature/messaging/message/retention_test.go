@@ -21,6 +21,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/router/jobs"
 )
@@ -194,6 +195,7 @@ func (k *keeping) want(owner string, numbers ...uint64) {
 }
 
 func TestOldMessagesGo(t *testing.T) {
+	slow.Test(t)
 	keep(t, func(k *keeping) {
 		k.users("alice", "bob")
 		k.put(600, "bob@example.com")
@@ -484,6 +486,7 @@ func TestInterruptedPurgeGoesOn(t *testing.T) {
 
 // TestPurgeDoesNotWaitForALongTrim: each step of this trim takes seconds, as if the archive were large.
 func TestPurgeDoesNotWaitForALongTrim(t *testing.T) {
+	slow.Test(t)
 	keep(t, func(k *keeping) {
 		k.users("alice", "bob", "carol")
 		k.put(5000, "bob@example.com")

@@ -16,6 +16,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/fsmtest"
 	"muster/internal/gramindex"
+	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/router/jobs"
 )
@@ -144,6 +145,7 @@ func TestSweepLeavesNoTraceOfDeletedText(t *testing.T) {
 }
 
 func TestFilesFollowTheirRows(t *testing.T) {
+	slow.Test(t)
 	r := newFilledRig(t, log.SearchIndex)
 	count := func() (segments, logSeries, importedSeries int) {
 		r.view(func(v *fsm.View) {

@@ -25,6 +25,7 @@ import (
 	"muster/internal/security/certs"
 	"muster/internal/testutil/routertest"
 	"muster/internal/testutil/simnet"
+	"muster/internal/testutil/slow"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/presencestore"
@@ -89,7 +90,10 @@ func (e *exporter) receive(ca *certs.CA) (text string) {
 	return text
 }
 
-func TestSIEMSurvivesADaysOutage(t *testing.T) { synctest.Test(t, testSIEMSurvivesADaysOutage) }
+func TestSIEMSurvivesADaysOutage(t *testing.T) {
+	slow.Test(t)
+	synctest.Test(t, testSIEMSurvivesADaysOutage)
+}
 
 func testSIEMSurvivesADaysOutage(t *testing.T) {
 	const hours, loginsPerHour = 24, maxRound / 20 // in all, more than one connection carries
