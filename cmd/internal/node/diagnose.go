@@ -20,6 +20,7 @@ import (
 	"muster/feature/clients/jabber"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -54,7 +55,8 @@ func (n *Node) serveDiagnosis(ctx context.Context, _ uint32, request []byte) ([]
 
 // secrets are those that this node could tell by mistake.
 func (n *Node) secrets() [][]byte {
-	all := [][]byte{n.identity.ClusterKey}
+	webhook, _, _ := config.Effective(n.machine, "notify.webhook", 0) // any part of the URL may be a token
+	all := [][]byte{n.identity.ClusterKey, []byte(webhook)}
 	v := vault{n}
 	n.machine.Scan(cluster.SecretTable, nil, nil, func(k, sealed []byte) bool {
 		all = append(all, slices.Clone(sealed))

@@ -58,6 +58,7 @@ func TestDiagnosisHoldsNoSecrets(t *testing.T) {
 
 	vaulted := string(planted["vault calls.turn"])
 	logger.Info("odd", "text", "it said "+vaulted, "url", "https://user:"+planted.in("address")+"@example.com/", "header", "Authorization: Bearer "+planted.in("header"))
+	logger.Info("odd", "url", "https://example.com/hooks/"+planted.in("path in the log"))
 	logger.Info("odd password=" + planted.in("word in the log"))
 	logger.Info("odd", "json", `{"token": "`+planted.in("quoted word in the log")+`"}`)
 	planted["cluster key"] = n.identity.ClusterKey
@@ -114,7 +115,7 @@ func plant(t *testing.T, n *Node, planted canaries, hook string) {
 		private.SetEntry(alice, "storage", "storage:x", []byte("<storage xmlns='storage:x'>"+planted.in("private storage")+"</storage>")),
 		vcard.SetEntry(alice, []byte("<vCard xmlns='vcard-temp'><NOTE>"+planted.in("vcard")+"</NOTE></vCard>")),
 		roster.SetEntry(alice, bob, planted.in("contact"), nil),
-		config.SetEntry("notify.webhook", hook+"/hooks/"+planted.in("address in a setting"), 0),
+		config.SetEntry("notify.webhook", hook+"/services/"+planted.in("address in a setting"), 0),
 	}
 	v := vault{n}
 	for _, name := range []string{"calls.turn", "ldap.bind", "notify.webhook", "notify.mail", "notify.snmp", "notify.snmp-privacy"} {
