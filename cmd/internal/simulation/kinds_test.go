@@ -18,6 +18,7 @@ const needsPostgreSQL = "it needs PostgreSQL, which cannot run in virtual time"
 
 // unwrittenKinds gives the reason for each entry kind that random scripts do not write, or too rarely to rely on.
 var unwrittenKinds = map[string]string{
+	"cluster.version":         "clusters are created at the newest version; the crash tests raise those of earlier releases",
 	"node.update":             "a machine keeps its IP address and its listeners",
 	"sync.dnd":                "it needs a client of a CUCM user, and only local users log in",
 	"directory.losses":        "it needs an LDAP server, and the simulated network has none",
