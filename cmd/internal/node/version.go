@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -107,8 +108,10 @@ func (n *Node) stepToServing() error {
 func (n *Node) raiseTo(ctx context.Context, v log.ClusterVersion, with ...*log.Entry) error {
 	ctx = operation.As(ctx, operation.Caller{Name: n.identity.Name, Surface: "system"})
 	results, err := proposer{n}.Propose(ctx, append([]*log.Entry{cluster.VersionEntry(v)}, with...)...)
-	if err == nil {
-		err = results[0].Err
+	for _, result := range results {
+		if !fault.Is(result.Err, fault.Stale) { // the condition of a further entry no longer holds
+			err = cmp.Or(err, result.Err)
+		}
 	}
 	if fault.Is(err, fault.Conflict) {
 		return nil
