@@ -281,7 +281,7 @@ func BenchmarkToken(b *testing.B) {
 
 func TestRestoreRepeatsRevokeAll(t *testing.T) {
 	r := fsmtest.New(t, cluster.Module(), config.Module(), user.ModuleWith(user.Hooks{Disable: []user.Hook{token.DisableUser}}), token.Module())
-	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.RevokeTokens}}))
+	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Name: "c", CACert: []byte("x"), Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}))
 	r.Must(config.AddDomainEntry("example.com"), user.CreateEntry(user.User{Name: alice, IM: true}))
 	repeated := func(e *log.Entry) (n int) {
 		r.Must(e)
