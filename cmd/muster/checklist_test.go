@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"muster/cmd/internal/nodetest"
+	"muster/internal/testutil/slow"
 	"muster/monitor/checklistapi"
 	"muster/monitor/health"
 )
@@ -88,6 +89,7 @@ func otherDisk(t *testing.T) string {
 }
 
 func TestCheckNeedsBackupOffDataDisk(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		folder := otherDisk(t)
 		r := newAccessRig(t)
@@ -118,6 +120,7 @@ func TestCheckNeedsBackupOffDataDisk(t *testing.T) {
 }
 
 func TestChecklistNeedsVerifiedBackup(t *testing.T) {
+	slow.Test(t)
 	for _, verification := range []string{"manual", "scheduled"} {
 		t.Run(verification, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T) {

@@ -19,6 +19,7 @@ import (
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 )
 
 const (
@@ -149,6 +150,7 @@ func TestCiscoNewUserWithFormerEmployeesJID(t *testing.T) {
 }
 
 func TestCiscoFiles(t *testing.T) {
+	slow.Test(t)
 	withCiscoSite(t, func(s *ciscoSite) {
 		t, root, offer := s.t, s.t.TempDir(), strings.Repeat("0123456789", 500_000)
 		s.write(root+"/node_1/files/im/20240315/09/4f1c", offer)

@@ -14,6 +14,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 )
 
 func TestPruneKeepsTheBackupSchedule(t *testing.T) {
@@ -55,7 +56,10 @@ func TestPruneKeepsUndecidedGroupsHidden(t *testing.T) {
 }
 
 // TestConfigFile takes a real node through the life of a configuration file, starting with the manual's example.
-func TestConfigFile(t *testing.T) { nodetest.Run(t, testConfigFile) }
+func TestConfigFile(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testConfigFile)
+}
 
 func testConfigFile(t *testing.T) {
 	r := newAccessRig(t)

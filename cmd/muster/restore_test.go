@@ -57,6 +57,7 @@ func testRestoreFromDestination(t *testing.T) {
 
 // TestRestoredClusterKeepsOldBackups: the backup directory may be the original's.
 func TestRestoredClusterKeepsOldBackups(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, testRestoredClusterKeepsOldBackups)
 }
 
@@ -80,6 +81,7 @@ func testRestoredClusterKeepsOldBackups(t *testing.T) {
 }
 
 func TestListFailsIfTheLoginIsRejected(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, testListFailsIfTheLoginIsRejected)
 }
 

@@ -7,6 +7,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/internal/admin/roomsapi"
+	"muster/internal/testutil/slow"
 )
 
 // roomRig runs commands on a node with the users alice, bob and bob.smith.
@@ -42,6 +43,7 @@ func (r roomRig) show(room string) (shown roomsapi.RoomDetails) {
 }
 
 func TestBooleansTakeEverySpelling(t *testing.T) {
+	slow.Test(t)
 	withRoomRig(t, func(r roomRig) {
 		for room, c := range map[string]struct {
 			flag string

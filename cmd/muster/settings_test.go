@@ -10,6 +10,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/security/certs"
+	"muster/internal/testutil/slow"
 )
 
 func TestCommonSettingsExist(t *testing.T) {
@@ -22,6 +23,7 @@ func TestCommonSettingsExist(t *testing.T) {
 
 // TestSettingForms checks the lists, audit entries, trust store and YAML forms of settings on a real node.
 func TestSettingForms(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		r := newAccessRig(t)
 		s := &shell{t: t, data: r.config.Data}

@@ -14,6 +14,7 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/cmd/internal/nodetest"
 	"muster/internal/security/certs"
+	"muster/internal/testutil/slow"
 )
 
 // shared is a text that is written and read at the same time.
@@ -118,7 +119,10 @@ func TestSetupWritesTheFile(t *testing.T) {
 }
 
 // TestSetupConversation answers the cluster's questions in two runs, and repeats them elsewhere from the saved file.
-func TestSetupConversation(t *testing.T) { nodetest.Run(t, testSetupConversation) }
+func TestSetupConversation(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testSetupConversation)
+}
 
 func testSetupConversation(t *testing.T) {
 	first := newPlace(t, "first")

@@ -16,6 +16,7 @@ import (
 	"muster/cmd/musterbench/target"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
+	"muster/internal/testutil/slow"
 )
 
 var (
@@ -311,6 +312,7 @@ func TestOfficeCausesTheStanzasOfEachEvent(t *testing.T) {
 }
 
 func TestOfficeCountsWorkThatWasNotDone(t *testing.T) {
+	slow.Test(t)
 	const refusal = `<iq type='error' $1><error type='cancel'><forbidden xmlns='urn:ietf:params:xml:ns:xmpp-stanzas'/></error></iq>`
 	cases := []struct {
 		name            string

@@ -32,7 +32,10 @@ func (r *rig) loginCheck(name, password string) (health.Report, map[health.Statu
 	return report, logins
 }
 
-func TestCheckCoversEveryNode(t *testing.T) { nodetest.Run(t, testCheckCoversEveryNode) }
+func TestCheckCoversEveryNode(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testCheckCoversEveryNode)
+}
 
 func testCheckCoversEveryNode(t *testing.T) {
 	r := newRig(t, 3)

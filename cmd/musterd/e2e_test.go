@@ -351,7 +351,10 @@ func (r *rig) digestsAgree() {
 }
 
 // TestWaitingNode: a node without a majority waits visibly, refuses clients, and opens when the others come.
-func TestWaitingNode(t *testing.T) { nodetest.Run(t, testWaitingNode) }
+func TestWaitingNode(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testWaitingNode)
+}
 
 func testWaitingNode(t *testing.T) {
 	r := newRig(t, 3)
@@ -391,7 +394,10 @@ func testWaitingNode(t *testing.T) {
 }
 
 // TestPublisherTimeout: the publisher starts without a majority after its timeout, read-only, and becomes whole when one is there.
-func TestPublisherTimeout(t *testing.T) { nodetest.Run(t, testPublisherTimeout) }
+func TestPublisherTimeout(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testPublisherTimeout)
+}
 
 func testPublisherTimeout(t *testing.T) {
 	r := newRig(t, 3)

@@ -130,6 +130,7 @@ var stableFor = flag.Duration("stable-for", time.Minute, "virtual duration of Te
 
 // TestNoFalseFailover: 80 ms between sites, jitter, and short outages of each link cause no failover.
 func TestNoFalseFailover(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	onNetwork(t, 3, []string{"east", "west", nodetest.WitnessSite}, func(n *network) {
 		hosts := n.Hosts()
@@ -197,6 +198,7 @@ const partitionLimit = 90 * time.Second
 
 // TestPartitionLimit: a partitioned node stops its services after the limit, and starts them again when it rejoins.
 func TestPartitionLimit(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	onNetwork(t, 3, nil, func(n *network) {
 		n.leadAt(n.Host("n1"))
@@ -228,6 +230,7 @@ func TestSilentNodeIsNotified(t *testing.T) {
 
 // TestFlappingLink: after its second withdrawal, the node stays out of service until the link is stable.
 func TestFlappingLink(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	onNetwork(t, 3, nil, func(n *network) {
 		n.leadAt(n.Host("n1"))
@@ -378,6 +381,7 @@ func TestStoragePause(t *testing.T) {
 
 // TestAllDisksSlow: no node is better than another, so all stay ready and the leader stays. An election still ends.
 func TestAllDisksSlow(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	onNetwork(t, 3, nil, func(n *network) {
 		for _, h := range n.Hosts() {

@@ -147,6 +147,7 @@ func TestCrashAndFallback(t *testing.T) {
 
 // TestOrderedFailover: it outlives a change of leaders and its node's restart, and ends by order.
 func TestOrderedFailover(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	perform(t, 3, func(s *stage) {
 		s.set("ha.fallback_delay", "0s")
@@ -209,6 +210,7 @@ func TestCriticalService(t *testing.T) {
 
 // TestRebalanceInTheBackground moves users slowly, not while a node is away, and ends by itself.
 func TestRebalanceInTheBackground(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	perform(t, 3, func(s *stage) {
 		s.set("assign.rebalance_rate", "5")

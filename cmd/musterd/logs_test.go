@@ -62,6 +62,7 @@ func equalTables(t *testing.T, n nodetest.Node) {
 }
 
 func TestBothLogsHaveFiveVoters(t *testing.T) {
+	slow.Test(t)
 	virtual(t, 6, func(t *testing.T, c *nodetest.Cluster) {
 		control, messages := logsOf(c.Hosts())
 		agree(c, "five voters of the control log", control, 5, 1)
@@ -198,6 +199,7 @@ func TestMessageLogGate(t *testing.T) {
 
 // TestLogsComeBack kills everything at once, keeping none of what was not synced, and rejoins a node that was removed.
 func TestLogsComeBack(t *testing.T) {
+	slow.Test(t)
 	virtual(t, 3, func(t *testing.T, c *nodetest.Cluster) {
 		control, messages := logsOf(c.Hosts())
 		agree(c, "three voters", control, 3, 0)

@@ -12,9 +12,11 @@ import (
 	"muster/feature/peering"
 	"muster/fsm/cluster"
 	"muster/internal/network/peerlink"
+	"muster/internal/testutil/slow"
 )
 
 func TestPeeringCARotation(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b := m.Add("a", 3), m.Add("b", 1)
 		m.Peer(a, b)

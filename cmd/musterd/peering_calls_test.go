@@ -8,10 +8,12 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/feature/telephony/calls"
 	"muster/fsm/config"
+	"muster/internal/testutil/slow"
 )
 
 // Each cluster tracks its own side of a call, and one that ends the call notifies the other.
 func TestJingleCallBetweenPeers(t *testing.T) {
+	slow.Test(t)
 	t.Run("ended by the server", func(t *testing.T) { callBetweenPeers(t, false) })
 	t.Run("hangup while the link is down", func(t *testing.T) { callBetweenPeers(t, true) })
 }

@@ -14,6 +14,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/model/tracing"
+	"muster/internal/testutil/slow"
 )
 
 func TestPeerDisplayNames(t *testing.T) {
@@ -100,6 +101,7 @@ func TestOperationsNameThePeer(t *testing.T) {
 }
 
 func TestPeerBounceReachesOfflineSender(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		a.Must(config.SetEntry("federation.patience", "1m", 0))

@@ -21,6 +21,7 @@ import (
 	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
 	"muster/internal/process/metric"
+	"muster/internal/testutil/slow"
 )
 
 // inMesh runs a test in a bubble with a mesh that has no clusters yet.
@@ -261,6 +262,7 @@ func TestPeerRemoval(t *testing.T) {
 }
 
 func TestPeerFailures(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
 		m.Peer(a, b, c)
@@ -299,6 +301,7 @@ func TestPeerFailures(t *testing.T) {
 }
 
 func TestPeerSyncProblems(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
 		m.Peer(a, b, c)

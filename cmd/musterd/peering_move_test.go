@@ -83,6 +83,7 @@ func expectOnce(t *testing.T, cl *nodetest.Client, prefix string, want []string)
 }
 
 func TestMovedUserKeepsEverything(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := m.Add("a", 1), m.Add("b", 1), m.Add("c", 1)
 		a.CreateUsers("alice", "anne", "amy")
@@ -475,6 +476,7 @@ func rosterOf(c *nodetest.Cluster, owner string) string {
 
 // The source stores a message, and its acknowledgement never reaches the sending cluster.
 func TestMoveRepeatsNoUnacknowledgedMessage(t *testing.T) {
+	slow.Test(t)
 	for name, readBefore := range map[string]bool{"offline": false, "read before the move": true} {
 		t.Run(name, func(t *testing.T) {
 			inMesh(t, func(t *testing.T, m *nodetest.Mesh) {

@@ -54,6 +54,7 @@ func TestPeerRoomDropsDepartedOccupant(t *testing.T) {
 
 // The users' clusters have the wall, and the room's cluster cannot copy it, as in an older release.
 func TestWallsApplyInPeerRooms(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		for _, cluster := range []*nodetest.Cluster{a, b, c} {

@@ -300,6 +300,7 @@ func TestPeerRoomsAndFiles(t *testing.T) {
 }
 
 func TestPeerLinkIsCut(t *testing.T) {
+	slow.Test(t)
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)
 		alice, bob, carol := a.Login("alice", "desk", nil), b.Login("bob", "desk", nil), c.Login("carol", "desk", nil)

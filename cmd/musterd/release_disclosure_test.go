@@ -61,6 +61,7 @@ func TestDownloadsThatRelease19Ended(t *testing.T) {
 }
 
 func TestGroupsOfRelease19StayHidden(t *testing.T) {
+	slow.Test(t)
 	onRelease19(t, func(t *testing.T, r *rig) {
 		n := r.nodes[0]
 		if err := n.Router().Propose(t.Context(), groups.RosterEntry("support", "Support group", []string{"bob@" + domain}, nil)); err != nil {

@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/internal/nodetest"
 	"muster/fsm/config"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 )
 
@@ -21,6 +22,7 @@ const splitVoteLimit = 10 * time.Second
 // TestElectionsAfterSilentSiteLoss cuts the leader's site off the WAN, so that no connection is reset. With -v, it logs
 // the distribution of the time until nodes that serve users lead both logs (docs/chaos.md).
 func TestElectionsAfterSilentSiteLoss(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	for _, topology := range []string{"east west witness", "east east east west west west witness"} {
 		t.Run(topology, func(t *testing.T) {

@@ -169,6 +169,7 @@ func TestWitnessHoldsTheOnlyCopy(t *testing.T) {
 
 // TestPrimarySiteHoldsTheMajority moves the majority while the cluster runs, and loses the other site.
 func TestPrimarySiteHoldsTheMajority(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	performAt(t, 4, []string{"east", "east", "west", "west"}, func(s *stage) {
 		s.set("ha.fallback_delay", "0s")

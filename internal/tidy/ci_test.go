@@ -50,6 +50,7 @@ func (s scratch) commit() {
 }
 
 func TestLongSteps(t *testing.T) {
+	slow.Test(t)
 	s := newScratch(t)
 	s.write("replication/group.go", "package replication\n")
 	s.write("edges/sip/parse_test.go", "func FuzzParse(f *testing.F) {}\n")

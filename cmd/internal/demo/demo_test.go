@@ -29,6 +29,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/edges/http/files"
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 )
 
 // TestMain lets this binary be the server that the tests run: a node with all its features.
@@ -138,6 +139,7 @@ func begin(t *testing.T, p Plan) (out *output, end func() error) {
 }
 
 func TestRunKillRestartClean(t *testing.T) {
+	slow.Test(t)
 	p := Plan{Dir: folder(t), Domain: "demo.test", Nodes: 2, Users: 3, Ports: freePorts(t)}
 	out, end := begin(t, p)
 	out.await(t, "What to do next")

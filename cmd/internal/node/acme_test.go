@@ -21,6 +21,7 @@ import (
 	"muster/feature/operations/acme"
 	"muster/fsm/config"
 	"muster/fsm/restore"
+	"muster/internal/testutil/slow"
 )
 
 // acmeBehavior is how a labACME treats an order.
@@ -151,7 +152,10 @@ func (l *lab) installByHand() {
 	l.admin("POST", "/certificates", toJSON(adminapi.NewCertificate{Certificate: cert, Key: key}))
 }
 
-func TestACMEBackoff(t *testing.T) { nodetest.Run(t, testACMEBackoff) }
+func TestACMEBackoff(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testACMEBackoff)
+}
 
 func testACMEBackoff(t *testing.T) {
 	l := newLab(t, "local")
@@ -181,7 +185,10 @@ func testACMEBackoff(t *testing.T) {
 	ca.expect("orders are paused", 5, time.Hour)
 }
 
-func TestACMERenewal(t *testing.T) { nodetest.Run(t, testACMERenewal) }
+func TestACMERenewal(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testACMERenewal)
+}
 
 func testACMERenewal(t *testing.T) {
 	l := newLab(t, "local")

@@ -14,6 +14,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
+	"muster/internal/testutil/slow"
 )
 
 // lossRig is a node with one scheduled backup, which has SSTables.
@@ -98,6 +99,7 @@ func TestBackupsOutliveTheirCatalog(t *testing.T) {
 }
 
 func TestBackupRetentionInMinutesDeletesNothing(t *testing.T) {
+	slow.Test(t)
 	withLossRig(t, func(t *testing.T, r lossRig) {
 		r.setBackupPassphrase("it requires a full backup")
 		time.Sleep(90 * time.Second)

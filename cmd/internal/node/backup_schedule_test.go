@@ -103,6 +103,7 @@ func testBackupScheduleMoves(t *testing.T) {
 
 // TestNextWriterFindsTheStoredBase moves the schedule to a node whose latest round of archiving precedes the first backup.
 func TestNextWriterFindsTheStoredBase(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		folder, all := t.TempDir(), machines(t, 3, newBackups)
 		all[0].must(config.SetEntry("backup.folder", folder, 0))
@@ -201,6 +202,7 @@ func testOverdueBackupIsWrittenByAnotherNode(t *testing.T) {
 }
 
 func TestEveryNodeReportsStoppedBackups(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, testEveryNodeReportsStoppedBackups)
 }
 

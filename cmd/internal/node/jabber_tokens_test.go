@@ -13,6 +13,7 @@ import (
 	"muster/feature/clients/jabber"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/testutil/slow"
 	"muster/internal/testutil/xmpptest"
 )
 
@@ -301,7 +302,10 @@ func testJabberTokenLockouts(t *testing.T) {
 	l.contains("afterwards", l.tokenLogin("lea", l.cm.IssueToken("lea", time.Hour)), "<session-key>")
 }
 
-func TestJabberTokenDiagnoses(t *testing.T) { nodetest.Run(t, testJabberTokenDiagnoses) }
+func TestJabberTokenDiagnoses(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testJabberTokenDiagnoses)
+}
 
 func testJabberTokenDiagnoses(t *testing.T) {
 	l := newTokenLab(t)

@@ -111,7 +111,10 @@ func (p peerNode) awaitHome(name, peer string) {
 	})
 }
 
-func TestPeeringSurvivesRestore(t *testing.T) { nodetest.Run(t, testPeeringSurvivesRestore) }
+func TestPeeringSurvivesRestore(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testPeeringSurvivesRestore)
+}
 
 func testPeeringSurvivesRestore(t *testing.T) {
 	network := simnet.New(1)

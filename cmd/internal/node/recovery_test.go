@@ -229,7 +229,10 @@ func TestRefillNeedsAQuorumOfTheOthers(t *testing.T) {
 }
 
 // TestAddressChange moves each node of a pair in turn, the leader and the follower, and then all three nodes at once.
-func TestAddressChange(t *testing.T) { nodetest.Run(t, testAddressChange) }
+func TestAddressChange(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testAddressChange)
+}
 
 func testAddressChange(t *testing.T) {
 	all := machines(t, 2)

@@ -78,7 +78,10 @@ func contentOf(t *testing.T, s backupstore.Store) map[string]time.Time {
 
 // TestTrialRestore: a restored cluster leaves the bucket, the SFTP server, CUCM and the backup destination alone, also
 // across a restart, and catches up when the restore is confirmed.
-func TestTrialRestore(t *testing.T) { nodetest.Run(t, testTrialRestore) }
+func TestTrialRestore(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testTrialRestore)
+}
 
 func testTrialRestore(t *testing.T) {
 	l := newLab(t, "local")

@@ -13,12 +13,14 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/storage/backupstore"
+	"muster/internal/testutil/slow"
 	"muster/replication/backup"
 )
 
 func (l *lab) operate(name, input string) { l.admin("POST", "/operations/"+name, input) }
 
 func TestRestoreRepeatsRestrictions(t *testing.T) {
+	slow.Test(t)
 	for name, undo := range map[string]bool{"repeated": false, "undone": true} {
 		t.Run(name, func(t *testing.T) {
 			nodetest.Run(t, func(t *testing.T) { testRestoreRepeatsRestrictions(t, undo) })

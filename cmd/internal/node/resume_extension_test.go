@@ -61,6 +61,7 @@ func TestRefusedClientKeepsItsSession(t *testing.T) {
 }
 
 func TestRefusalsExtendSessionsOfFailedNodes(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		l := newChatLab(t, phoneApp)
 		l.set("c2s.resume_timeout", "1m")

@@ -8,11 +8,15 @@ import (
 	"muster/cmd/internal/nodetest"
 	messagestate "muster/feature/messaging/message/state"
 	compliance "muster/feature/records/state"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
 // TestNodeBuildsSearchIndex: new messages start the indexing, and one MAM page then reaches a message far back.
-func TestNodeBuildsSearchIndex(t *testing.T) { nodetest.Run(t, testNodeBuildsSearchIndex) }
+func TestNodeBuildsSearchIndex(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testNodeBuildsSearchIndex)
+}
 
 func testNodeBuildsSearchIndex(t *testing.T) {
 	l := newLab(t, "local")

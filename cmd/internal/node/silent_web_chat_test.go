@@ -132,6 +132,7 @@ func TestSilentWebChatMissesNoMessage(t *testing.T) {
 }
 
 func TestWebChatWithoutTimersStaysOnline(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		l := newChatLab(t, laptopChat)
 		l.lea.Exchange(csiInactive, "")

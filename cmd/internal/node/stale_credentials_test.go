@@ -80,6 +80,7 @@ func testStaleOrRemovedNodeRefusesAdministration(t *testing.T) {
 }
 
 func TestPartitionedNodeRefusesAdministration(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, testPartitionedNodeRefusesAdministration)
 }
 

@@ -249,6 +249,7 @@ func TestOutdatedMemberBlocksEverythingButItsRemoval(t *testing.T) {
 }
 
 func TestVersionIsRaisedAfterTheRollbackPeriod(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		m := newMachine(t, "n1")
 		m.seedRelease(log.ServingVersion)

@@ -16,6 +16,7 @@ import (
 	pws "muster/feature/presence/pws/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/testutil/slow"
 	"muster/internal/testutil/xmpptest"
 )
 
@@ -234,7 +235,10 @@ func (l *lab) testJabberContacts(key string) {
 	}
 }
 
-func TestPresenceWebService(t *testing.T) { nodetest.Run(t, testPresenceWebService) }
+func TestPresenceWebService(t *testing.T) {
+	slow.Test(t)
+	nodetest.Run(t, testPresenceWebService)
+}
 
 func testPresenceWebService(t *testing.T) {
 	l := newLab(t, "local")

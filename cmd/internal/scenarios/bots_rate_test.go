@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/feature/messaging/bots"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 	"muster/monitor/health"
 )
@@ -62,6 +63,7 @@ func (b *botRig) wantLossReported(want bool) {
 }
 
 func TestWebhookStorm(t *testing.T) {
+	slow.Test(t)
 	alerts := regexp.MustCompile(`alert \d+`)
 	withBot(t, "order and refusals", func(b *botRig) {
 		defer b.runNodeJobs()()

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	rooms "muster/feature/messaging/rooms/state"
+	"muster/internal/testutil/slow"
 	"muster/log"
 )
 
@@ -44,6 +45,7 @@ func (m *mucRig) wallBetween(a, b string) {
 }
 
 func TestGroupChatInvitesAgain(t *testing.T) {
+	slow.Test(t)
 	withMembers(t, "once for each absence", func(m *mucRig) {
 		m.post("alice", "r", "<reactions xmlns='urn:xmpp:reactions:0' id='1'/>")
 		m.lacks(m.received("bob"), "<invite")

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	message "muster/feature/messaging/message/state"
+	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
 
@@ -100,6 +101,7 @@ func (w alertWorld) post(text, extra string) {
 }
 
 func TestPushHold(t *testing.T) {
+	slow.Test(t)
 	const original = "<message type='chat' id='m1' to='alice@example.com'><body>the password is 1234</body></message>"
 	for name, play := range map[string]func(w alertWorld){
 		"unread": func(w alertWorld) {
@@ -200,6 +202,7 @@ func TestPushHold(t *testing.T) {
 
 // TestPushHoldSurvives changes alice's home node, which is node 2, while a notification is held.
 func TestPushHoldSurvives(t *testing.T) {
+	slow.Test(t)
 	for name, change := range map[string][]string{
 		"failover":          {"kill 2"},
 		"assignment":        {"home alice 3"},

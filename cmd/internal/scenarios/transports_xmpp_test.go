@@ -24,6 +24,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/security/certs"
 	"muster/internal/testutil/freeport"
+	"muster/internal/testutil/slow"
 	"muster/internal/testutil/xmpptest"
 	"muster/monitor"
 	"muster/router/stanza"
@@ -342,6 +343,7 @@ func TestOversizedWithoutAcks(t *testing.T) {
 
 // TestStanzaThatEndsTheStream: it bounces and blocks nothing, however the remote server ends the stream.
 func TestStanzaThatEndsTheStream(t *testing.T) {
+	slow.Test(t)
 	t.Parallel()
 	tooBig := func(s *peerStream) { s.fail("policy-violation", "<stanza-too-big xmlns='urn:xmpp:errors'/>") }
 	for name, tt := range map[string]struct {
