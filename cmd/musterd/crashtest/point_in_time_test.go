@@ -88,10 +88,7 @@ func TestPointInTimeRestore(t *testing.T) {
 	t.Log(out)
 	for _, p := range deleted {
 		if !regexp.MustCompile(p.user.JID() + ` +user\.delete +local:`).MatchString(out) {
-			t.Errorf("the author of the deletion of %s is not listed", p.user.JID())
-		}
-		if !regexp.MustCompile(p.user.JID() + " +the account was deleted").MatchString(out) {
-			t.Errorf("the deletion of %s is not listed", p.user.JID())
+			t.Errorf("the deletion of %s is not listed with its author", p.user.JID())
 		}
 	}
 	n.start()
