@@ -12,6 +12,7 @@ import (
 	"encoding/json"
 	"io"
 	"regexp"
+	"slices"
 	"time"
 
 	"muster/internal/fault"
@@ -21,13 +22,14 @@ import (
 type File struct {
 	zip     *zip.Writer
 	known   [][]byte
+	servers map[string]bool // those of HideURLs
 	started time.Time
 	err     error
 }
 
 // New writes a diagnosis to w. secrets are what no text may hold.
 func New(w io.Writer, secrets ...[]byte) *File {
-	f := &File{zip: zip.NewWriter(w), started: time.Now()}
+	f := &File{zip: zip.NewWriter(w), servers: map[string]bool{}, started: time.Now()}
 	for _, s := range secrets {
 		if len(s) < minSecret {
 			continue
@@ -58,11 +60,30 @@ var suspicious = []struct {
 	{regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(-----END [A-Z ]*PRIVATE KEY-----|$)`), "[removed]"},
 }
 
+// webURL matches an HTTP URL with a path or a query. Its groups are the scheme and the server.
+var webURL = regexp.MustCompile(`(?i)(https?://)(?:[^/@\s"]+@)?([^/?\s",]+)[/?][^\s",]+`)
+
+// HideURLs takes a setting's value. Any path or query of a server in it may be a token, and is redacted.
+func (f *File) HideURLs(value []byte) {
+	for _, url := range webURL.FindAllSubmatch(value, -1) {
+		f.servers[string(url[2])] = true
+	}
+}
+
+func (f *File) hideURL(url []byte) []byte {
+	parts := webURL.FindSubmatch(url)
+	if !f.servers[string(parts[2])] {
+		return url
+	}
+	return slices.Concat(parts[1], parts[2], []byte("/"), gone)
+}
+
 // Clean returns a text without secrets.
 func (f *File) Clean(text []byte) []byte {
 	for _, s := range f.known {
 		text = bytes.ReplaceAll(text, s, gone)
 	}
+	text = webURL.ReplaceAllFunc(text, f.hideURL)
 	for _, s := range suspicious {
 		text = s.what.ReplaceAll(text, []byte(s.kept))
 	}

@@ -8,7 +8,10 @@ import (
 // TestClean: what looks like a secret goes, what helps stays.
 func TestClean(t *testing.T) {
 	f := New(io.Discard, []byte("Kn0wn \"secret\""), []byte("abc"))
+	f.HideURLs([]byte("https://a.test/busy/{user}?auth=1,HTTP://b.test:81?sig=2 https://node1:8443/"))
 	for text, want := range map[string]string{
+		`Get "https://a.test/busy/ann?auth=1": EOF`:                                  `Get "https://a.test/[removed]": EOF`,
+		`HTTP://b.test:81?sig=2 (cluster)`:                                           `HTTP://b.test:81/[removed] (cluster)`,
 		`level=INFO msg=x password=hunter2 user=a`:                                   `level=INFO msg=x password=[removed] user=a`,
 		`{"api_key": "a\"b", "name": "n"}`:                                           `{"api_key": [removed], "name": "n"}`,
 		`json="{\"token\": \"abc def\"}" x=1`:                                        `json="{\"token\": [removed]}" x=1`,
@@ -30,5 +33,6 @@ func TestClean(t *testing.T) {
 func FuzzClean(f *testing.F) {
 	f.Add([]byte(`password="x`))
 	file := New(io.Discard, []byte("secret"))
+	file.HideURLs([]byte("http://a/b"))
 	f.Fuzz(func(t *testing.T, text []byte) { file.Clean(text) })
 }

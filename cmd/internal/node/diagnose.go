@@ -5,6 +5,7 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"io"
 	nethttp "net/http"
 	"os"
 	"runtime"
@@ -46,17 +47,26 @@ func (n *Node) serveDiagnosis(ctx context.Context, _ uint32, request []byte) ([]
 		return nil, fault.Wrap(err, fault.BadRequest, "node.diagnose", "")
 	}
 	var b bytes.Buffer
-	f := diagnosis.New(&b, n.secrets()...)
+	f := n.newDiagnosis(&b)
 	f.ProfileCPU(ctx, q.Profile) // first, because the rest can take longer than the problem lasts
 	n.describe(ctx, f)
 	err := f.Close()
 	return b.Bytes(), err
 }
 
+// newDiagnosis starts a support bundle that redacts this node's secrets and the URLs in its settings.
+func (n *Node) newDiagnosis(w io.Writer) *diagnosis.File {
+	f := diagnosis.New(w, n.secrets()...)
+	n.machine.Scan(config.SettingTable, nil, nil, func(_, value []byte) bool {
+		f.HideURLs(value)
+		return true
+	})
+	return f
+}
+
 // secrets are those that this node could tell by mistake.
 func (n *Node) secrets() [][]byte {
-	webhook, _, _ := config.Effective(n.machine, "notify.webhook", 0) // any part of the URL may be a token
-	all := [][]byte{n.identity.ClusterKey, []byte(webhook)}
+	all := [][]byte{n.identity.ClusterKey}
 	v := vault{n}
 	n.machine.Scan(cluster.SecretTable, nil, nil, func(k, sealed []byte) bool {
 		all = append(all, slices.Clone(sealed))
@@ -73,8 +83,8 @@ func (n *Node) describe(ctx context.Context, f *diagnosis.File) {
 	defer cancel()
 
 	var build strings.Builder
-	build.WriteString(fmt.Sprintf("musterd %s\n%s %s/%s, %d processors\nprocess %d, since %s\ncluster version %d\n", n.o.Release, runtime.Version(), runtime.GOOS, runtime.GOARCH,
-		runtime.NumCPU(), os.Getpid(), n.began.UTC().Format(time.RFC3339), n.machine.Version()))
+	fmt.Fprintf(&build, "musterd %s\n%s %s/%s, %d processors\nprocess %d, since %s\ncluster version %d\n", n.o.Release, runtime.Version(), runtime.GOOS, runtime.GOARCH,
+		runtime.NumCPU(), os.Getpid(), n.began.UTC().Format(time.RFC3339), n.machine.Version())
 	if info, ok := debug.ReadBuildInfo(); ok {
 		for _, m := range info.Deps {
 			build.WriteString(m.Path + " " + m.Version + "\n")
@@ -170,7 +180,7 @@ func (n *Node) collectDiagnosis(ctx context.Context, in *adminapi.Diagnose) (*st
 		})
 	}
 	asked.Wait()
-	f := diagnosis.New(in.To, n.secrets()...)
+	f := n.newDiagnosis(in.To)
 	for name, archive := range all {
 		f.Include(name+"/", archive)
 	}

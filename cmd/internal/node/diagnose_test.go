@@ -116,6 +116,7 @@ func plant(t *testing.T, n *Node, planted canaries, hook string) {
 		vcard.SetEntry(alice, []byte("<vCard xmlns='vcard-temp'><NOTE>"+planted.in("vcard")+"</NOTE></vCard>")),
 		roster.SetEntry(alice, bob, planted.in("contact"), nil),
 		config.SetEntry("notify.webhook", hook+"/services/"+planted.in("address in a setting"), 0),
+		config.SetEntry("calls.meeting_url", "https://meet.x.test/{id}?pwd="+planted.in("query in a setting"), 0),
 	}
 	v := vault{n}
 	for _, name := range []string{"calls.turn", "ldap.bind", "notify.webhook", "notify.mail", "notify.snmp", "notify.snmp-privacy"} {
