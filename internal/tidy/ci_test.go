@@ -81,7 +81,7 @@ case $1:${2:-} in
 interop:--parts) echo first second ;;
 fuzz:--parts | build:--parts) echo all ;;
 build:) ;;
-*:) echo "$1/$ONLY" >>.cache/ran; [ ! -e ".cache/$ONLY" ] || . ".cache/$ONLY" ;;
+*:) echo "$1/${ONLY:-}" >>.cache/ran; [ ! -e ".cache/$ONLY" ] || . ".cache/$ONLY" ;;
 esac
 `
 
@@ -104,6 +104,9 @@ func TestLongCheckResumes(t *testing.T) {
 		{"a part fails", "echo false >.cache/second", everything, false},
 		{"the failed part is repeated", "rm .cache/second", "interop/second", true},
 		{"nothing is left", "touch README.md", "", true},
+		{"a variable that a step reads", "export ONLY=first", everything, true},
+		{"that variable is unset", "unset ONLY", everything, true},
+		{"another variable", "export UNREAD=1", "", true},
 		{"a new test", "touch router/router_test.go", "fuzz/all", true},
 		{"a change to the programs", "echo >>router/router.go", everything, true},
 		{"a change while a part runs", "echo 'echo >>testdata/interop/a' >.cache/second; mkdir -p testdata/interop; touch testdata/interop/a",
