@@ -143,7 +143,7 @@ func (s *site) savedCluster() string {
 	text.WriteString("secrets:\n")
 	for _, secret := range savedSecrets {
 		if s.value(secret.setting) != "" {
-			text.WriteString(fmt.Sprintf("  %s: {env: MUSTER_%s}\n", secret.name, strings.ToUpper(secret.name)))
+			fmt.Fprintf(&text, "  %s: {env: MUSTER_%s}\n", secret.name, strings.ToUpper(secret.name))
 		}
 	}
 	return text.String()

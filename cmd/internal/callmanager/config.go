@@ -187,7 +187,7 @@ func (s *Simulation) profileDetails() (rows []map[string]string) {
 		var options strings.Builder
 		options.WriteString("<UseUserCredential>true</UseUserCredential>")
 		for i, base := range p.SearchBases {
-			options.WriteString(fmt.Sprintf("<SearchContext%d>%s</SearchContext%[1]d>", i+1, xmltree.Escape(base)))
+			fmt.Fprintf(&options, "<SearchContext%d>%s</SearchContext%[1]d>", i+1, xmltree.Escape(base))
 		}
 		rows = append(rows, map[string]string{"pkid": uuidOf("detail" + p.Name), "fkucserviceprofile": uuidOf("profile" + p.Name), "xml": options.String()})
 	}

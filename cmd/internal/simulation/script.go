@@ -39,7 +39,7 @@ type Script struct {
 // String returns the text that Parse reads.
 func (s Script) String() string {
 	var text strings.Builder
-	text.WriteString(fmt.Sprintf("seed %d\nnodes %d\n", s.Seed, s.Nodes))
+	fmt.Fprintf(&text, "seed %d\nnodes %d\n", s.Seed, s.Nodes)
 	if s.Witness {
 		text.WriteString("witness\n")
 	}
@@ -53,7 +53,7 @@ func (s Script) String() string {
 		text.WriteString("peer\n")
 	}
 	if s.ResumeTimeout != 0 {
-		text.WriteString(fmt.Sprintf("resume-timeout %v\n", s.ResumeTimeout))
+		fmt.Fprintf(&text, "resume-timeout %v\n", s.ResumeTimeout)
 	}
 	for _, step := range s.Steps {
 		text.WriteString(step.String() + "\n")

@@ -169,7 +169,7 @@ func (d *drain) refusal(name string, evidence int) string {
 		examples.WriteString(", …")
 	}
 	if evidence > 0 {
-		examples.WriteString(fmt.Sprintf("; %d under a legal hold or linked to a compliance record", evidence))
+		fmt.Fprintf(&examples, "; %d under a legal hold or linked to a compliance record", evidence)
 	}
 	why := "no other running node has an intact replica. Start " + name + " or the other holders (muster file show ID)"
 	if !d.down {
