@@ -27,7 +27,7 @@ func (f *Feature) importedID(source string) string {
 // ImportedURL returns the download URL of an imported file; "" if it is absent, deleted or quarantined.
 func (f *Feature) ImportedURL(source string) (string, error) {
 	file, ok := state.Get(f.r.State(), f.importedID(source))
-	if !ok || file.Orphan || file.Retracted || file.Verdict == state.Refused {
+	if !ok || !f.served(file) || file.Verdict == state.Refused {
 		return "", nil
 	}
 	owner, _ := jid.Parse(file.Owner) // only its domain is used
@@ -49,7 +49,7 @@ func (f *Feature) HasAddress() bool { return f.r.Live().String(address) != "" }
 func (f *Feature) Import(ctx context.Context, c migrate.FileChunk, content []byte) error {
 	s := slot{ID: f.importedID(c.Source), Owner: c.Owner, Size: int64(c.Size), Type: blob.CleanType(mime.TypeByExtension(path.Ext(c.Name)))}
 	if file, ok := state.Get(f.r.State(), s.ID); ok {
-		return whyNotServed(file)
+		return f.whyNotServed(file)
 	}
 	var err error
 	if c.Offset > 0 {
@@ -61,7 +61,7 @@ func (f *Feature) Import(ctx context.Context, c migrate.FileChunk, content []byt
 	}
 	if file, ok := state.Get(f.r.State(), s.ID); ok {
 		f.note(state.Event{What: state.Stored, File: file.ID, Name: file.Name, Size: file.Size, Owner: file.Owner, Who: operation.CallerOf(ctx).Name})
-		return whyNotServed(file)
+		return f.whyNotServed(file)
 	}
 	if end := int64(c.Offset + len(content)); end > 0 && end < s.Size && f.arrivedHere(s) == end {
 		return nil // the upload waits for the next chunk
@@ -84,11 +84,11 @@ func (f *Feature) admitImport(s slot) error {
 	return nil
 }
 
-func whyNotServed(file state.File) error {
+func (f *Feature) whyNotServed(file state.File) error {
 	switch {
 	case file.Verdict == state.Refused:
 		return fault.New(fault.NotAcceptable, "file.import", "", "the content scanner quarantined the file: see `muster file log`")
-	case file.Orphan, file.Retracted:
+	case !f.served(file):
 		return fault.New(fault.NotAcceptable, "file.import", "", "the file was deleted after an earlier import")
 	}
 	return nil

@@ -171,7 +171,7 @@ func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 	case state.Refused:
 		out.Held = "back: " + fileid.Redact(file.Reason)
 	}
-	if file.Orphan || file.Retracted {
+	if !f.served(file) {
 		out.Held = "only for compliance exports"
 	}
 	out.Object = strings.ReplaceAll(file.Object, file.ID, out.ID+"*")
