@@ -1,18 +1,18 @@
 // Package diagnosis builds the support bundle: a ZIP archive of text files and profiles, with secrets redacted.
 //
 // Callers: cmd/internal/node adds the node's state, and cmd/muster adds information about the host. Invariant: all text
-// passes through Clean, which redacts the secrets that the caller lists and anything that looks like a secret.
+// loses the secrets that the caller lists and anything that looks like a secret.
 package diagnosis
 
 import (
 	"archive/zip"
 	"bytes"
+	"cmp"
 	"encoding/base64"
 	"encoding/hex"
 	"encoding/json"
 	"io"
 	"regexp"
-	"slices"
 	"time"
 
 	"muster/internal/fault"
@@ -22,14 +22,13 @@ import (
 type File struct {
 	zip     *zip.Writer
 	known   [][]byte
-	servers map[string]bool // those of HideURLs
 	started time.Time
 	err     error
 }
 
 // New writes a diagnosis to w. secrets are what no text may hold.
 func New(w io.Writer, secrets ...[]byte) *File {
-	f := &File{zip: zip.NewWriter(w), servers: map[string]bool{}, started: time.Now()}
+	f := &File{zip: zip.NewWriter(w), started: time.Now()}
 	for _, s := range secrets {
 		if len(s) < minSecret {
 			continue
@@ -48,42 +47,29 @@ const minSecret = 4
 // gone stands where a secret was.
 var gone = []byte("[removed]")
 
-// What looks like a secret, and what is kept of it: KEY=value, "key": "value", names and passwords in addresses, the paths of web hooks, keys in PEM.
+// What looks like a secret, and what is kept of it: KEY=value, "key": "value", names and passwords in URLs, keys in PEM.
 var suspicious = []struct {
 	what *regexp.Regexp
 	kept string
 }{
 	{regexp.MustCompile(`(?i)((?:pass(?:word|wd|phrase)?|secret|token|api[_-]?key|authorization|cookie|community)\\*["']?\s*[=:]\s*)(?:\\+"[^"]*"|"(?:[^"\\]|\\.)*"|'[^']*'|(?:Bearer |Basic )?[^\s,;"'}]+)`), "${1}[removed]"},
 	{regexp.MustCompile(`(?i)\b(Bearer|Basic) [A-Za-z0-9._~+/=-]{8,}`), "${1} [removed]"},
-	{regexp.MustCompile(`([a-z][a-z0-9+.-]*://)[^/@\s"]+@`), "${1}[removed]@"},
-	{regexp.MustCompile(`(https?://[^/\s"]+/)[^\s"]*(hook|token|secret|key)[^\s"]*`), "${1}[removed]"},
+	{regexp.MustCompile(`(?i)([a-z][a-z0-9+.-]*://)[^/@\s"]+@`), "${1}[removed]@"},
 	{regexp.MustCompile(`(?s)-----BEGIN [A-Z ]*PRIVATE KEY-----.*?(-----END [A-Z ]*PRIVATE KEY-----|$)`), "[removed]"},
 }
 
-// webURL matches an HTTP URL with a path or a query. Its groups are the scheme and the server.
-var webURL = regexp.MustCompile(`(?i)(https?://)(?:[^/@\s"]+@)?([^/?\s",]+)[/?][^\s",]+`)
+// urlPath matches an HTTP URL with a path or a query. Either can be a token, as in the URL of a webhook.
+var urlPath = regexp.MustCompile(`(?i)(https?://[^/?\s"]+)[/?][^\s"]+`)
 
-// HideURLs takes a setting's value. Any path or query of a server in it may be a token, and is redacted.
-func (f *File) HideURLs(value []byte) {
-	for _, url := range webURL.FindAllSubmatch(value, -1) {
-		f.servers[string(url[2])] = true
-	}
-}
-
-func (f *File) hideURL(url []byte) []byte {
-	parts := webURL.FindSubmatch(url)
-	if !f.servers[string(parts[2])] {
-		return url
-	}
-	return slices.Concat(parts[1], parts[2], []byte("/"), gone)
-}
-
-// Clean returns a text without secrets.
+// Clean returns a text without secrets, and with only the server of each URL.
 func (f *File) Clean(text []byte) []byte {
+	return urlPath.ReplaceAll(f.withoutSecrets(text), []byte("${1}/[removed]"))
+}
+
+func (f *File) withoutSecrets(text []byte) []byte {
 	for _, s := range f.known {
 		text = bytes.ReplaceAll(text, s, gone)
 	}
-	text = webURL.ReplaceAllFunc(text, f.hideURL)
 	for _, s := range suspicious {
 		text = s.what.ReplaceAll(text, []byte(s.kept))
 	}
@@ -99,12 +85,16 @@ func (f *File) JSON(name string, v any, err error) {
 		f.Text(name+".error.txt", []byte(err.Error()+"\n"))
 		return
 	}
+	f.Text(name+".json", f.encode(v))
+}
+
+// Namespaces adds a value whose URLs are XML namespaces, and so stay whole.
+func (f *File) Namespaces(name string, v any) { f.Raw(name+".json", f.withoutSecrets(f.encode(v))) }
+
+func (f *File) encode(v any) []byte {
 	text, err := json.MarshalIndent(v, "", "  ")
-	if err != nil {
-		f.err = err
-		return
-	}
-	f.Text(name+".json", append(text, '\n'))
+	f.err = cmp.Or(f.err, err)
+	return append(text, '\n')
 }
 
 // Raw adds bytes as they are: profiles.

@@ -5,7 +5,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"io"
 	nethttp "net/http"
 	"os"
 	"runtime"
@@ -21,7 +20,6 @@ import (
 	"muster/feature/clients/jabber"
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -47,21 +45,11 @@ func (n *Node) serveDiagnosis(ctx context.Context, _ uint32, request []byte) ([]
 		return nil, fault.Wrap(err, fault.BadRequest, "node.diagnose", "")
 	}
 	var b bytes.Buffer
-	f := n.newDiagnosis(&b)
+	f := diagnosis.New(&b, n.secrets()...)
 	f.ProfileCPU(ctx, q.Profile) // first, because the rest can take longer than the problem lasts
 	n.describe(ctx, f)
 	err := f.Close()
 	return b.Bytes(), err
-}
-
-// newDiagnosis starts a support bundle that redacts this node's secrets and the URLs in its settings.
-func (n *Node) newDiagnosis(w io.Writer) *diagnosis.File {
-	f := diagnosis.New(w, n.secrets()...)
-	n.machine.Scan(config.SettingTable, nil, nil, func(_, value []byte) bool {
-		f.HideURLs(value)
-		return true
-	})
-	return f
 }
 
 // secrets are those that this node could tell by mistake.
@@ -111,7 +99,7 @@ func (n *Node) describe(ctx context.Context, f *diagnosis.File) {
 	}
 	f.JSON("settings", changed, err)
 	if j := part[interface{ Unsupported() []jabber.Unsupported }](n); j != nil {
-		f.JSON("jabber-unsupported", j.Unsupported(), nil)
+		f.Namespaces("jabber-unsupported", j.Unsupported())
 	}
 	for name, m := range map[string]*fsm.Machine{n.controlProgress.name: n.machine, n.messageProgress.name: n.messageMachine} {
 		index, digests, err := m.Digests()
@@ -180,7 +168,7 @@ func (n *Node) collectDiagnosis(ctx context.Context, in *adminapi.Diagnose) (*st
 		})
 	}
 	asked.Wait()
-	f := n.newDiagnosis(in.To)
+	f := diagnosis.New(in.To, n.secrets()...)
 	for name, archive := range all {
 		f.Include(name+"/", archive)
 	}
