@@ -37,6 +37,7 @@ func (w *world) migrateWith(name string, dryRun, recreate bool) migrate.Report {
 		w.t.Fatal(err)
 	}
 	defer source.Close()
+	w.settle() // the MUC service learns of a new domain from the change feed
 	im := &migrate.Import{Source: source, DryRun: dryRun, Recreate: recreate, Call: w.importCaller()}
 	if err := im.Run(w.t.Context()); err != nil {
 		w.t.Fatal(err)
@@ -79,10 +80,10 @@ func TestMigration(t *testing.T) {
 				if _, err := (keeper{w}).Propose(t.Context(), cluster.MessageVersionEntry(log.NewestVersion)); err != nil {
 					t.Fatal(err)
 				}
-				w.settle() // the MUC service learns of the domain from the change feed
 				anna, ben := jid.MustParse("anna."+server+"@example.test"), jid.MustParse("ben."+server+"@example.test")
 				room, messages := "office."+server+"@conference.example.test", w.router.Messages()
 
+				w.settle()
 				control, archive := w.machine.Index(), messages.Index()
 				planned := w.migrate(export, true)
 				if w.machine.Index() != control || messages.Index() != archive {
