@@ -26,7 +26,8 @@ packaging/install.sh dist/root /usr
 chmod -R u=rwX,go=rX dist/root
 find dist/root -exec touch -h -d "@$SOURCE_DATE_EPOCH" {} +
 
-(cd dist && GOFLAGS='-mod=mod -trimpath' GOBIN=$PWD/tool "$GO" install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.2)
+# 2.49.2 needs an untagged module that not every proxy serves.
+(cd dist && GOFLAGS='-mod=mod -trimpath' GOBIN=$PWD/tool "$GO" install github.com/goreleaser/nfpm/v2/cmd/nfpm@v2.49.1)
 for form in deb rpm; do
 	dist/tool/nfpm package --config packaging/nfpm.yaml --packager "$form" --target dist/
 done
