@@ -1,6 +1,7 @@
 package router
 
 import (
+	"maps"
 	"slices"
 
 	"muster/fsm"
@@ -72,24 +73,28 @@ func (at *Attached) due(number uint64) bool {
 	return at.eligible() && at.offered < number && at.Attr(BacklogAttr) == ""
 }
 
-// maxEarlyDeliveries limits the unacknowledged persisted messages sent to a session that is unavailable or has negative
-// priority. Further messages wait until it is available with non-negative priority.
-const maxEarlyDeliveries = 256
+// pruneEarlyEvery is after how many early deliveries a session forgets those that have left the offline queue.
+const pruneEarlyEvery = 256
 
-// recordEarlyDelivery handles a persisted message for the full JID of a session that is unavailable or has negative
-// priority. It remembers the message, so that the session does not get it again later.
-//
-// The result lists that session as the only recipient. It is nil if the session already has the message, or has reached
-// maxEarlyDeliveries.
-func (a *Actor) recordEarlyDelivery(at *Attached, p *stanza.Packet) []*Attached {
-	if at.deliveredEarly[p.Number] || len(at.deliveredEarly) >= maxEarlyDeliveries {
-		return nil
+// RecordEarly notes that a session that is not eligible gets a persisted message to its full JID, so that the message is
+// not among its offline messages later. It reports whether the session still lacks the message.
+func (a *Actor) RecordEarly(at *Attached, number uint64) (lacks bool) {
+	if at.deliveredEarly[number] {
+		return false
 	}
 	if at.deliveredEarly == nil {
 		at.deliveredEarly = map[uint64]bool{}
 	}
-	at.deliveredEarly[p.Number] = true
-	return []*Attached{at}
+
+	if len(at.deliveredEarly)%pruneEarlyEvery == pruneEarlyEvery-1 {
+		queue := a.r.reg.messageStore.Queue(a.user)
+		maps.DeleteFunc(at.deliveredEarly, func(n uint64, _ bool) bool {
+			_, queued := slices.BinarySearch(queue, n)
+			return !queued
+		})
+	}
+	at.deliveredEarly[number] = true
+	return number > at.hadEarly
 }
 
 // numberRing is a ring buffer that remembers recently delivered persisted messages by their number in the message log.
@@ -157,15 +162,13 @@ func (a *Actor) resumes(p *stanza.Packet) bool {
 }
 
 // offerMissed delivers persisted messages that this node stored without notifying the actor, such as those in a Raft
-// snapshot. They go to the user's available sessions of priority 0 or more.
+// snapshot.
 func (a *Actor) offerMissed() {
 	if a.moved {
 		return
 	}
 	for _, at := range a.Sessions() {
-		if at.eligible() {
-			a.catchUp(at)
-		}
+		a.catchUp(at)
 	}
 }
 

@@ -19,7 +19,7 @@ import (
 // docs/ARCHITECTURE.md shows where each step runs. backlog.go tracks which messages each session has been sent.
 
 // MessageStore is the router's interface to the feature that writes and reads the message log. The methods are listed
-// in the order in which they are called for a message. All except Arrived, Acknowledged, Archived, StoredAt and Pending run in an actor.
+// in the order in which they are called for a message. All except Arrived, Acknowledged, Archived, StoredAt and Queue run in an actor.
 type MessageStore interface {
 	// Entry returns the log entry that stores a message, or nil if the message is not to be stored. It is first called
 	// at the sender's home node, where c.Own() is true. If that node does not store the message, Entry is called again
@@ -44,7 +44,8 @@ type MessageStore interface {
 
 	// Ready sends the offline messages to c.Session, which has just become available with non-negative priority.
 	Ready(c *Ctx)
-	// Missed sends c.Session the persisted messages after its delivery position (Attached.Offered). It is called when:
+	// Missed sends c.Session the persisted messages after its delivery position (Attached.Offered). A session that is not
+	// eligible gets only those to its full JID. Missed is called when:
 	//   - This node has become the user's home node.
 	//   - A Raft snapshot has replaced the message log's state.
 	//   - The client has acknowledged one batch of a long backlog and needs the next (see BacklogAttr).
@@ -55,8 +56,8 @@ type MessageStore interface {
 	Archived(user jid.JID, number uint64) bool
 	// StoredAt returns the time of a message that the log still has.
 	StoredAt(number uint64) (time.Time, bool)
-	// Pending reports whether the user's offline queue holds a message numbered higher than the given number.
-	Pending(user jid.JID, after uint64) bool
+	// Queue returns the numbers of the messages in the user's offline queue, in ascending order.
+	Queue(user jid.JID) []uint64
 }
 
 // SetMessageStore registers the feature that persists messages. Without one, all messages are transient.
@@ -252,7 +253,9 @@ func (a *Actor) receivePersisted(p *stanza.Packet) {
 		switch {
 		case !at.selected(do, p):
 		case !at.eligible():
-			to = a.recordEarlyDelivery(at, p)
+			if a.RecordEarly(at, p.Number) {
+				to = append(to, at)
+			}
 		case at.due(p.Number):
 			to = append(to, at)
 		}

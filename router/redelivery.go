@@ -31,7 +31,7 @@ func (a *Actor) redeliverLater(at *Attached, p *stanza.Packet) {
 func (a *Actor) resumeDelivery(at *Attached) {
 	at.rewind(at.resendFrom)
 	at.resendFrom = 0
-	if a.r.ctx.Err() == nil && !a.moved && !at.Gone() && at.eligible() {
+	if a.r.ctx.Err() == nil && !a.moved && !at.Gone() {
 		a.catchUp(at)
 	}
 }
@@ -39,4 +39,5 @@ func (a *Actor) resumeDelivery(at *Attached) {
 // rewind makes a session's positions precede a message.
 func (at *Attached) rewind(number uint64) {
 	at.offered, at.followed = min(at.offered, number-1), min(at.followed, number-1)
+	at.hadEarly = min(at.hadEarly, number-1)
 }

@@ -45,12 +45,41 @@ func handled(c *router.Ctx) bool {
 
 // Missed implements router.MessageStore: it offers what came while the session had no home, or goes on with a backlog.
 func (f *Feature) Missed(c *router.Ctx) {
+	if !c.Session.Eligible() {
+		f.offerAddressed(c)
+		return
+	}
+
 	mode := c.Session.Attr(backlog)
 	if mode == "" {
 		mode = backlogAll
 	}
 	skipOldCopies(c)
 	f.offer(c, mode)
+}
+
+// offerAddressed gives a session that is not eligible the queued messages that were sent to its full JID since its login.
+func (f *Feature) offerAddressed(c *router.Ctx) {
+	at, r := c.Session, c.Messages()
+	after := max(numberMark(at, router.BaselineAttr), at.Offered())
+	for _, n := range state.OwnQueue(c.State(), r, c.User().String()) {
+		if n <= after {
+			continue
+		}
+		m, ok := state.ByNumber(r, n)
+		if !ok {
+			continue
+		}
+		p := packet(&m, c.User())
+		if p == nil || c.Addressee(p.To) != at || outOfTurn(c, &m, p.To) || !c.Accepts(p) {
+			continue
+		}
+
+		if c.RecordEarly(at, n) {
+			c.Deliver(at, p.IfLate(c.User().Domain, m.Time))
+			f.Delivered(p, []*router.Attached{at})
+		}
+	}
 }
 
 // maxReplayed is among how many of the newest archived messages a session gets its missing copies.
@@ -107,11 +136,8 @@ func (f *Feature) StoredAt(number uint64) (time.Time, bool) {
 	return m.Time, ok
 }
 
-// Pending implements router.MessageStore.
-func (f *Feature) Pending(user jid.JID, after uint64) bool {
-	queued := state.Queue(f.r.Messages(), user.String())
-	return len(queued) > 0 && queued[len(queued)-1] > after
-}
+// Queue implements router.MessageStore.
+func (f *Feature) Queue(user jid.JID) []uint64 { return state.Queue(f.r.Messages(), user.String()) }
 
 // A portion of a backlog: the next one follows when the client has confirmed some of it. Copies do not count, because a
 // client need not confirm them.

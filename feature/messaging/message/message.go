@@ -328,8 +328,11 @@ func outOfTurn(c *router.Ctx, m *state.Message, to jid.JID) bool {
 		return false
 	}
 	return slices.ContainsFunc(state.OwnQueue(c.State(), c.Messages(), c.User().String()), func(n uint64) bool {
+		if n >= m.Number || at.DeliveredEarly(n) || c.RecentlyDelivered(n) {
+			return false
+		}
 		earlier, ok := state.ByNumber(c.Messages(), n)
-		return ok && n < m.Number && !at.DeliveredEarly(n) && !c.RecentlyDelivered(n) && earlier.From == m.From
+		return ok && earlier.From == m.From
 	})
 }
 
