@@ -59,6 +59,7 @@ func (a *Actor) ready(at *Attached) {
 	if a.r.reg.messageStore != nil {
 		a.BeginCopies(at)
 		a.r.reg.messageStore.Ready(&at.ctx)
+		a.offerAddressed()
 	}
 }
 
@@ -94,6 +95,7 @@ func (a *Actor) RecordEarly(at *Attached, number uint64) (lacks bool) {
 		})
 	}
 	at.deliveredEarly[number] = true
+	a.delivered.add(number)
 	return number > at.hadEarly
 }
 
@@ -174,8 +176,20 @@ func (a *Actor) offerMissed() {
 
 // catchUp sends a session the persisted messages that it has missed: those numbered higher than Attached.Offered.
 func (a *Actor) catchUp(at *Attached) {
-	if a.r.reg.messageStore != nil {
+	if a.r.reg.messageStore == nil {
+		return
+	}
+	if at.eligible() {
 		a.r.reg.messageStore.Missed(&at.ctx)
+	}
+	a.offerAddressed()
+}
+
+// offerAddressed catches up the sessions that are not eligible. It covers all of them, because a message to one can
+// wait for its sender's earlier message until another session has that.
+func (a *Actor) offerAddressed() {
+	if slices.ContainsFunc(a.sessions, func(at *Attached) bool { return !at.eligible() }) {
+		a.r.reg.messageStore.Addressed(&a.self)
 	}
 }
 

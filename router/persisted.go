@@ -44,12 +44,13 @@ type MessageStore interface {
 
 	// Ready sends the offline messages to c.Session, which has just become available with non-negative priority.
 	Ready(c *Ctx)
-	// Missed sends c.Session the persisted messages after its delivery position (Attached.Offered). A session that is not
-	// eligible gets only those to its full JID. Missed is called when:
+	// Missed sends c.Session the persisted messages after its delivery position (Attached.Offered). It is called when:
 	//   - This node has become the user's home node.
 	//   - A Raft snapshot has replaced the message log's state.
 	//   - The client has acknowledged one batch of a long backlog and needs the next (see BacklogAttr).
 	Missed(c *Ctx)
+	// Addressed is Missed for all sessions that are not eligible. Each gets the queued messages to its full JID.
+	Addressed(c *Ctx)
 	// Reroute gives the available sessions the queued messages to a resource that they lack. A nonzero number selects one.
 	Reroute(c *Ctx, resource string, number uint64)
 	// Archived reports whether a user's archive has a message.
@@ -254,7 +255,7 @@ func (a *Actor) receivePersisted(p *stanza.Packet) {
 		case !at.selected(do, p):
 		case !at.eligible():
 			if a.RecordEarly(at, p.Number) {
-				to = append(to, at)
+				a.deliver(c, p, []*Attached{at})
 			}
 		case at.due(p.Number):
 			to = append(to, at)

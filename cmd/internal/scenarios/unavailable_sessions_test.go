@@ -90,3 +90,30 @@ func TestUnavailableSessionHasNoQuota(t *testing.T) {
 		bob.wantMessageIDs("once available", "offline")
 	})
 }
+
+// TestUnavailableSessionsDoNotBlockEachOther: a new home does not take a message that another session has for one that waits.
+func TestUnavailableSessionsDoNotBlockEachOther(t *testing.T) {
+	withUnavailableSession(t, func(w *world, alice, bob *client) {
+		other := w.login("bob/other")
+		alice.send(chatWithID("bob@example.com/other", "first"))
+		alice.send(chatWithID("bob@example.com/bot", "second"))
+
+		w.delayMessageLog(2, true)
+		alice.send(chatWithID("bob@example.com/other", "third"))
+		w.step("home bob 3")
+		alice.send(chatWithID("bob@example.com/bot", "fourth"))
+		other.wantMessageIDs("the other session", "first", "third")
+		bob.wantMessageIDs("the bot", "second", "fourth")
+	})
+}
+
+// TestWithheldMessageFollowsOfflineMessages: it waits for its sender's offline messages only until any session gets them.
+func TestWithheldMessageFollowsOfflineMessages(t *testing.T) {
+	withUnavailableSession(t, func(w *world, _, bob *client) {
+		w.client("carol/desk").send(chatWithID("bob@example.com/bot", "later"))
+		desk := w.login("bob/desk")
+		desk.send("<presence/>")
+		bob.wantMessageIDs("the bot", "later")
+		desk.wantMessageIDs("the available session", "offline")
+	})
+}

@@ -2,6 +2,7 @@ package message
 
 import (
 	"iter"
+	"math"
 	"slices"
 	"strconv"
 	"time"
@@ -45,11 +46,6 @@ func handled(c *router.Ctx) bool {
 
 // Missed implements router.MessageStore: it offers what came while the session had no home, or goes on with a backlog.
 func (f *Feature) Missed(c *router.Ctx) {
-	if !c.Session.Eligible() {
-		f.offerAddressed(c)
-		return
-	}
-
 	mode := c.Session.Attr(backlog)
 	if mode == "" {
 		mode = backlogAll
@@ -58,10 +54,15 @@ func (f *Feature) Missed(c *router.Ctx) {
 	f.offer(c, mode)
 }
 
-// offerAddressed gives a session that is not eligible the queued messages that were sent to its full JID since its login.
-func (f *Feature) offerAddressed(c *router.Ctx) {
-	at, r := c.Session, c.Messages()
-	after := max(numberMark(at, router.BaselineAttr), at.Offered())
+// Addressed implements router.MessageStore.
+func (f *Feature) Addressed(c *router.Ctx) {
+	r, after := c.Messages(), uint64(math.MaxUint64)
+	for _, at := range c.Sessions() {
+		if !at.Eligible() {
+			after = min(after, position(at))
+		}
+	}
+
 	for _, n := range state.OwnQueue(c.State(), r, c.User().String()) {
 		if n <= after {
 			continue
@@ -71,15 +72,24 @@ func (f *Feature) offerAddressed(c *router.Ctx) {
 			continue
 		}
 		p := packet(&m, c.User())
-		if p == nil || c.Addressee(p.To) != at || outOfTurn(c, &m, p.To) || !c.Accepts(p) {
+		if p == nil {
 			continue
 		}
 
+		at := c.Addressee(p.To)
+		if at == nil || at.Eligible() || n <= position(at) || outOfTurn(c, &m, p.To) || !c.Accepts(p) {
+			continue
+		}
 		if c.RecordEarly(at, n) {
 			c.Deliver(at, p.IfLate(c.User().Domain, m.Time))
 			f.Delivered(p, []*router.Attached{at})
 		}
 	}
+}
+
+// position returns the last message that precedes a session's login, or that the session has passed.
+func position(at *router.Attached) uint64 {
+	return max(numberMark(at, router.BaselineAttr), at.Offered())
 }
 
 // maxReplayed is among how many of the newest archived messages a session gets its missing copies.
@@ -257,7 +267,7 @@ func queueRevisions(c *router.Ctx) *revision.Index {
 // any number of them.
 func due(c *router.Ctx, mode string, last uint64) iter.Seq2[uint64, bool] {
 	at, r, owner := c.Session, c.Messages(), c.User().String()
-	after := max(numberMark(at, router.BaselineAttr), at.Offered())
+	after := position(at)
 	if mode == backlogQueue {
 		after = max(after, at.Followed())
 	}
