@@ -56,11 +56,16 @@ func (at *Attached) DeliveredEarly(number uint64) bool { return at.deliveredEarl
 
 // ready sends the offline messages to a session that has just become available with non-negative priority.
 func (a *Actor) ready(at *Attached) {
-	if a.r.reg.messageStore != nil {
-		a.BeginCopies(at)
-		a.r.reg.messageStore.Ready(&at.ctx)
-		a.offerAddressed()
+	if a.r.reg.messageStore == nil {
+		return
 	}
+	a.BeginCopies(at)
+	a.r.reg.messageStore.Ready(&at.ctx)
+
+	for _, other := range a.sessions {
+		other.hadEarly = 0 // it lacks a message that has waited until now, even if it has later ones
+	}
+	a.offerAddressed()
 }
 
 // RecentlyDelivered reports whether the persisted message with the given number was recently sent to one of the user's

@@ -117,3 +117,17 @@ func TestWithheldMessageFollowsOfflineMessages(t *testing.T) {
 		desk.wantMessageIDs("the available session", "offline")
 	})
 }
+
+// TestWithheldMessageAcrossHomeMove: a later message that has overtaken it does not prove that the session has it.
+func TestWithheldMessageAcrossHomeMove(t *testing.T) {
+	withUnavailableSession(t, func(w *world, alice, bob *client) {
+		w.client("carol/desk").send(chatWithID("bob@example.com/bot", "withheld"))
+		alice.send(chatWithID("bob@example.com/bot", "overtaking"))
+		w.step("home bob 3")
+		w.login("bob/desk").send("<presence/>")
+
+		if n := count(bob.take(), stanza.KindMessage); n != 2 {
+			w.t.Errorf("the bot got %d messages, want 2", n)
+		}
+	})
+}
