@@ -5,7 +5,9 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"net"
 	nethttp "net/http"
+	"net/url"
 	"os"
 	"runtime"
 	"runtime/debug"
@@ -20,6 +22,7 @@ import (
 	"muster/feature/clients/jabber"
 	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
 )
@@ -63,6 +66,11 @@ func (n *Node) secrets() [][]byte {
 		}
 		return true
 	})
+
+	webhook, _, _ := config.Effective(n.machine, "notify.webhook", 0)
+	if u, err := url.Parse(webhook); err == nil && net.ParseIP(u.Hostname()) == nil { // some services put the token into the host name
+		all = append(all, []byte(u.Hostname()))
+	}
 	return all
 }
 

@@ -97,6 +97,25 @@ func TestDiagnosisHoldsNoSecrets(t *testing.T) {
 	}
 }
 
+// TestDiagnosisHidesTheWebhookHost: some services put the token into the host name.
+func TestDiagnosisHidesTheWebhookHost(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		c, _ := nodetest.NewCluster(t)
+		n := nodetest.StartReady(t, Open, Options{Config: c, Logger: nodetest.Logger(), Features: modules.Features("")})
+		if _, err := n.propose(t.Context(), config.SetEntry("notify.webhook", "https://canary.hooks.test:8443", 0)); err != nil {
+			t.Fatal(err)
+		}
+
+		archive, err := n.serveDiagnosis(t.Context(), 0, []byte("{}"))
+		if err != nil {
+			t.Fatal(err)
+		}
+		if settings := unpack(t, archive)["settings.json"]; !bytes.Contains(settings, []byte("https://[removed]:8443")) {
+			t.Errorf("the settings are %s", settings)
+		}
+	})
+}
+
 const minCanary = 8 // bytes; an empty line of a file is none
 
 // plant puts a secret into everything that a cluster keeps and may not tell.
