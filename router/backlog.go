@@ -54,18 +54,18 @@ func (at *Attached) follow(number uint64) bool {
 // negative priority.
 func (at *Attached) DeliveredEarly(number uint64) bool { return at.deliveredEarly[number] }
 
+// PassedEarly reports whether a session that is not eligible has a message to its full JID, or had a later one when it attached.
+func (at *Attached) PassedEarly(number uint64) bool {
+	return number <= at.hadEarly || at.deliveredEarly[number]
+}
+
 // ready sends the offline messages to a session that has just become available with non-negative priority.
 func (a *Actor) ready(at *Attached) {
-	if a.r.reg.messageStore == nil {
-		return
+	if a.r.reg.messageStore != nil {
+		a.BeginCopies(at)
+		a.r.reg.messageStore.Ready(&at.ctx)
+		a.offerAddressed()
 	}
-	a.BeginCopies(at)
-	a.r.reg.messageStore.Ready(&at.ctx)
-
-	for _, other := range a.sessions {
-		other.hadEarly = 0 // it lacks a message that has waited until now, even if it has later ones
-	}
-	a.offerAddressed()
 }
 
 // RecentlyDelivered reports whether the persisted message with the given number was recently sent to one of the user's
@@ -83,9 +83,9 @@ func (at *Attached) due(number uint64) bool {
 const pruneEarlyEvery = 256
 
 // RecordEarly notes that a session that is not eligible gets a persisted message to its full JID, so that the message is
-// not among its offline messages later. It reports whether the session still lacks the message.
-func (a *Actor) RecordEarly(at *Attached, number uint64) (lacks bool) {
-	if at.deliveredEarly[number] {
+// not among its offline messages later. It returns false if the session has passed the message.
+func (a *Actor) RecordEarly(at *Attached, number uint64) (due bool) {
+	if at.PassedEarly(number) {
 		return false
 	}
 	if at.deliveredEarly == nil {
@@ -96,12 +96,12 @@ func (a *Actor) RecordEarly(at *Attached, number uint64) (lacks bool) {
 		queue := a.r.reg.messageStore.Queue(a.user)
 		maps.DeleteFunc(at.deliveredEarly, func(n uint64, _ bool) bool {
 			_, queued := slices.BinarySearch(queue, n)
-			return !queued
+			return !queued && n <= at.followed // a later one could come again from the archive
 		})
 	}
 	at.deliveredEarly[number] = true
 	a.delivered.add(number)
-	return number > at.hadEarly
+	return true
 }
 
 // numberRing is a ring buffer that remembers recently delivered persisted messages by their number in the message log.
@@ -181,10 +181,7 @@ func (a *Actor) offerMissed() {
 
 // catchUp sends a session the persisted messages that it has missed: those numbered higher than Attached.Offered.
 func (a *Actor) catchUp(at *Attached) {
-	if a.r.reg.messageStore == nil {
-		return
-	}
-	if at.eligible() {
+	if a.r.reg.messageStore != nil && at.eligible() {
 		a.r.reg.messageStore.Missed(&at.ctx)
 	}
 	a.offerAddressed()
@@ -193,7 +190,7 @@ func (a *Actor) catchUp(at *Attached) {
 // offerAddressed catches up the sessions that are not eligible. It covers all of them, because a message to one can
 // wait for its sender's earlier message until another session has that.
 func (a *Actor) offerAddressed() {
-	if slices.ContainsFunc(a.sessions, func(at *Attached) bool { return !at.eligible() }) {
+	if a.r.reg.messageStore != nil && slices.ContainsFunc(a.sessions, func(at *Attached) bool { return !at.eligible() }) {
 		a.r.reg.messageStore.Addressed(&a.self)
 	}
 }

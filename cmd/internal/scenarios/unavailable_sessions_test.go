@@ -51,7 +51,7 @@ func (c *client) wantMessageIDs(when string, want ...string) {
 	}
 }
 
-// TestUnavailableSessionAcrossHomeMove: a message that the old home did not deliver comes from the new one, and none comes twice.
+// TestUnavailableSessionAcrossHomeMove: the new home sends what the old one did not, and the offline messages remain.
 func TestUnavailableSessionAcrossHomeMove(t *testing.T) {
 	withUnavailableSession(t, func(w *world, alice, bob *client) {
 		alice.send(chatWithID("bob@example.com/bot", "before"))
@@ -65,6 +65,8 @@ func TestUnavailableSessionAcrossHomeMove(t *testing.T) {
 		w.settle()
 		bob.wantMessageIDs("after the move", "during")
 
+		bob.confirm()
+		time.Sleep(time.Second)
 		bob.send("<presence/>")
 		bob.wantMessageIDs("once available", "offline", "bare")
 	})
@@ -123,11 +125,35 @@ func TestWithheldMessageAcrossHomeMove(t *testing.T) {
 	withUnavailableSession(t, func(w *world, alice, bob *client) {
 		w.client("carol/desk").send(chatWithID("bob@example.com/bot", "withheld"))
 		alice.send(chatWithID("bob@example.com/bot", "overtaking"))
+		bob.confirm()
+		time.Sleep(time.Second)
 		w.step("home bob 3")
-		w.login("bob/desk").send("<presence/>")
+		bob.send("<presence><priority>-2</priority></presence>")
+		bob.send("<presence/>")
 
-		if n := count(bob.take(), stanza.KindMessage); n != 2 {
-			w.t.Errorf("the bot got %d messages, want 2", n)
+		if n := count(bob.take(), stanza.KindMessage); n != 3 {
+			w.t.Errorf("the bot got %d messages, want the offline one and two more", n)
 		}
+	})
+}
+
+// TestWithheldMessageFollowsNegativePriority: the session will get no offline message, so nothing remains to wait for.
+func TestWithheldMessageFollowsNegativePriority(t *testing.T) {
+	withUnavailableSession(t, func(w *world, _, bob *client) {
+		w.client("carol/desk").send(chatWithID("bob@example.com/bot", "later"))
+		bob.send("<presence><priority>-2</priority></presence>")
+		bob.wantMessageIDs("the bot", "later")
+	})
+}
+
+// TestUnavailableSessionAfterBurst: unconfirmed messages to one session do not hold up another, however many they are.
+func TestUnavailableSessionAfterBurst(t *testing.T) {
+	withUnavailableSession(t, func(w *world, alice, _ *client) {
+		other := w.login("bob/other")
+		for i := range 100 {
+			alice.send(chatWithID("bob@example.com/bot", fmt.Sprint(i)))
+		}
+		alice.send(chatWithID("bob@example.com/other", "last"))
+		other.wantMessageIDs("the other session", "last")
 	})
 }

@@ -77,7 +77,7 @@ func (f *Feature) Addressed(c *router.Ctx) {
 		}
 
 		at := c.Addressee(p.To)
-		if at == nil || at.Eligible() || n <= position(at) || outOfTurn(c, &m, p.To) || !c.Accepts(p) {
+		if at == nil || at.Eligible() || n <= position(at) || at.PassedEarly(n) || outOfTurn(c, &m, p.To) || !c.Accepts(p) {
 			continue
 		}
 		if c.RecordEarly(at, n) {

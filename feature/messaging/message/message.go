@@ -332,8 +332,21 @@ func outOfTurn(c *router.Ctx, m *state.Message, to jid.JID) bool {
 			return false
 		}
 		earlier, ok := state.ByNumber(c.Messages(), n)
-		return ok && earlier.From == m.From
+		return ok && earlier.From == m.From && waitsFor(c, at, &earlier)
 	})
+}
+
+// waitsFor reports whether a queued message would be among the offline messages of a session without presence.
+func waitsFor(c *router.Ctx, at *router.Attached, m *state.Message) bool {
+	p := packet(m, c.User())
+	if p == nil {
+		return false
+	}
+	addressee := c.Addressee(p.To)
+	if addressee != at {
+		return addressee == nil
+	}
+	return m.Number <= numberMark(at, router.BaselineAttr) || !at.PassedEarly(m.Number)
 }
 
 // packet is a kept message as an owner's client gets it.
