@@ -63,8 +63,8 @@ func TestProposalHoldsTheInput(t *testing.T) {
 						c.Reply(iq.Result(nil))
 					}, config.SetEntry("session.max_per_user", "7", 0))
 				})
-				reg.OnMessageOut(func(c *Ctx, p *stanza.Packet) { note("sent " + p.ID) })
-				reg.OnMessageIn(func(c *Ctx, p *stanza.Packet, to []*Attached) { note("got " + p.ID) })
+				reg.Pipeline.Sent.Add(func(c *Ctx, p *stanza.Packet) { note("sent " + p.ID) })
+				reg.Pipeline.Delivered.Add(func(c *Ctx, p *stanza.Packet, to []*Attached) { note("got " + p.ID) })
 			}, func(g *rig) {
 				g.users(1, "alice", "bob")
 				time.Sleep(time.Second)
@@ -205,7 +205,7 @@ func TestPanics(t *testing.T) {
 	before := panics.Count()
 	simulateWith(t, 1, func(reg *Registry) {
 		reg.HandleIQ(Account, testSpace, "query", func(c *Ctx, iq *stanza.Packet) { panic("handler") })
-		reg.FilterIn(func(c *Ctx, p *stanza.Packet) Verdict {
+		reg.Pipeline.Intercept.Add(func(c *Ctx, p *stanza.Packet) Verdict {
 			if p.ID == "boom" && !p.IsError() {
 				panic("screen")
 			}
@@ -241,13 +241,13 @@ func TestPanics(t *testing.T) {
 
 func TestFilters(t *testing.T) {
 	simulateWith(t, 1, func(reg *Registry) {
-		reg.FilterOut(func(c *Ctx, p *stanza.Packet) *stanza.Error {
+		reg.Pipeline.SenderPolicy.Add(func(c *Ctx, p *stanza.Packet) *stanza.Error {
 			if p.ID == "never" {
 				return stanza.NewError(stanza.NotAcceptable, "")
 			}
 			return nil
 		})
-		reg.FilterIn(func(c *Ctx, p *stanza.Packet) Verdict {
+		reg.Pipeline.Intercept.Add(func(c *Ctx, p *stanza.Packet) Verdict {
 			switch {
 			case c.Own():
 				t.Error("an inbound stanza is the recipient's own")

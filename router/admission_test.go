@@ -40,7 +40,7 @@ func (f *byID) Admit(ctx context.Context, s Submission) (*stanza.Packet, error) 
 
 func withFilter(t *testing.T, fn func(g *rig, f *byID, alice, bob *client)) {
 	f := &byID{keys: map[string][]string{}}
-	simulateWith(t, 3, func(reg *Registry) { reg.FilterMessages(f) }, func(g *rig) {
+	simulateWith(t, 3, func(reg *Registry) { reg.Pipeline.Admit.Add(f) }, func(g *rig) {
 		g.users(1, "alice", "bob")
 		time.Sleep(time.Second)
 		fn(g, f, g.online(2, "alice/a"), g.online(1, "bob/b"))

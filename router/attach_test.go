@@ -168,7 +168,7 @@ func TestUpdatesDelayedAcrossTwoMoves(t *testing.T) {
 // the home moves, and that the IQ request that its client never acknowledged gets a reply.
 func TestReplacedWhileItsInputIsHeld(t *testing.T) {
 	simulateWith(t, 2, func(reg *Registry) {
-		reg.OnMessageSend(func(c *Ctx, _ *stanza.Packet) bool {
+		reg.Pipeline.Take.Add(func(c *Ctx, _ *stanza.Packet) bool {
 			c.Async(func(context.Context) error { time.Sleep(time.Second); return nil }, func(*Ctx, error) {})
 			return true
 		})

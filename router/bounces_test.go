@@ -19,7 +19,7 @@ type refusing struct {
 
 func (f refusing) Setup(g *Registry) error {
 	g.SetRecorder(f)
-	g.OnMessageSend(func(c *Ctx, p *stanza.Packet) bool {
+	g.Pipeline.Take.Add(func(c *Ctx, p *stanza.Packet) bool {
 		c.Reply(p.ErrorReply(stanza.NewError(stanza.ResourceConstraint, "")))
 		return true
 	})

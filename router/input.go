@@ -101,71 +101,8 @@ func (a *Actor) handleInputGuarded(e *event) {
 	a.handleInput(e)
 }
 
-// send filters and dispatches a stanza from one of the user's clients.
-func (a *Actor) send(c *Ctx, p *stanza.Packet) {
-	at := c.Session
-	if p.From != at.JID { // protocol adapters set From, but enforce it here too to prevent spoofing
-		p = p.Clone()
-		p.From = at.JID
-	}
-	for _, filter := range a.r.reg.outboundFilters {
-		if err := filter(c, p); err != nil {
-			a.r.count.filtered.Add(1)
-			a.r.noteRejected(p, Bounce(err), RejectedOutbound)
-			if p.Kind != stanza.KindPresence {
-				a.Reply(p.ErrorReply(err))
-			}
-			return
-		}
-	}
-	switch p.Kind {
-	case stanza.KindMessage:
-		a.sendMessage(c, p)
-	case stanza.KindPresence:
-		if a.r.FilteringPresence() {
-			a.admitOwn(c, p)
-			return
-		}
-		a.sendPresence(c, p)
-	case stanza.KindIQ:
-		a.sendIQ(c, p)
-	}
-}
-
-func (a *Actor) sendMessage(c *Ctx, p *stanza.Packet) {
-	if p.To.IsZero() { // RFC 6120 section 10.3.1: treat as addressed to the sender's bare JID
-		p = p.Clone()
-		p.To = a.user
-	}
-	if a.ReadOnly() && c.Session.current > c.Session.sent { // a node isolated from the cluster refuses new messages, but not resent ones: a previous home node may have persisted those
-		a.ReplyFault(p, isolatedFault("message.send", a.user))
-		return
-	}
-	for _, fn := range a.r.reg.rewrite {
-		p = fn(c, p)
-	}
-	switch {
-	case !a.r.Filtering():
-		a.dispatchMessage(c, p)
-	case c.Session.batchIndex > 0: // a filter was enabled while messages were being batched; filters take one message at a time, so requeue this one
-		c.Session.early = true
-	default:
-		a.admitOwn(c, p)
-	}
-}
-
-// dispatchMessage persists or routes a client's message that has passed the filters.
-func (a *Actor) dispatchMessage(c *Ctx, p *stanza.Packet) {
-	for _, fn := range a.r.reg.messageSend {
-		if fn(c, p) {
-			return
-		}
-	}
-	a.persistOrRoute(c, p)
-}
-
-// SendAfter sends a client's message once the asynchronous work that prepare starts has called proceed. It is for an
-// OnMessageSend handler, which must then return true. The session's later stanzas wait.
+// SendAfter sends a client's message once the asynchronous work that prepare starts has called proceed. It is for a
+// handler of Pipeline.Take, which must then return true. The session's later stanzas wait.
 func (c *Ctx) SendAfter(p *stanza.Packet, prepare func(proceed func(*Ctx))) {
 	if c.Session.batchIndex > 0 { // it must not overtake the messages of the batch
 		c.Session.early = true
@@ -179,24 +116,6 @@ func (c *Ctx) SendAfter(p *stanza.Packet, prepare func(proceed func(*Ctx))) {
 		a.copies = copied
 		a.persistOrRoute(c, p)
 	})
-}
-
-func (a *Actor) persistOrRoute(c *Ctx, p *stanza.Packet) {
-	if a.persist(c, p) {
-		return
-	}
-	if c.Session.batchIndex > 0 {
-		c.Session.early = true
-		return
-	}
-	a.sendTransient(c, p)
-}
-
-// sent runs the OnMessageOut handlers for a message that was routed or persisted.
-func (a *Actor) sent(c *Ctx, p *stanza.Packet) {
-	for _, fn := range a.r.reg.messageOut {
-		fn(c, p)
-	}
 }
 
 func (a *Actor) sendPresence(c *Ctx, p *stanza.Packet) {

@@ -48,7 +48,7 @@ func (k *fakeMessageLog) seen() []string {
 // persistAll proposes each message as a message log entry whose body is the message's ID, and records the outcomes.
 func persistAll(mu *sync.Mutex, outcomes *[]string) func(reg *Registry) {
 	return func(reg *Registry) {
-		reg.OnMessageSend(func(c *Ctx, p *stanza.Packet) bool {
+		reg.Pipeline.Take.Add(func(c *Ctx, p *stanza.Packet) bool {
 			c.ProposeMessage(func(c *Ctx, res fsm.Result) {
 				mu.Lock()
 				*outcomes = append(*outcomes, fmt.Sprintf("%s:%v", p.ID, fault.CodeOf(res.Err)))

@@ -102,7 +102,7 @@ func (a *Actor) written(c *Ctx, p *stanza.Packet, res fsm.Result, copied bool) {
 		if !copied { // for a stanza with several recipients (SendCopies), storing one recipient's copy does not mean that all are stored
 			at.durable = max(at.durable, at.current)
 		}
-		a.sent(c, w.Sent)
+		c.Sent(w.Sent)
 	}
 }
 
@@ -290,7 +290,7 @@ func (a *Actor) copySent(p *stanza.Packet) {
 	}
 }
 
-// Accepts reports whether the recipient's filters (Registry.FilterIn) allow a persisted message. The sender's home node
+// Accepts reports whether the recipient's stages of the Pipeline allow a persisted message. The sender's home node
 // has already checked the message, but may have used outdated state.
 //
 // A rejected message is removed from the recipient's queue. Its sender gets the filter's error, if there is one.
@@ -299,25 +299,22 @@ func (c *Ctx) Accepts(p *stanza.Packet) bool {
 	if sameUser(p.From, a.user) {
 		return true
 	}
-	for _, filter := range a.r.reg.inboundFilters {
-		v := filter(c, p)
-		if !v.drop {
-			continue
-		}
-		a.r.count.filtered.Add(1)
-		if !a.bounced.has(p.Number) {
-			a.r.noteRejected(p, v, RejectedInbound)
-		}
-		a.r.acknowledge(Acknowledged{User: a.user, Numbers: []uint64{p.Number}})
-		if v.err != nil && (p.Number == 0 || !a.bounced.has(p.Number)) { // another session may read it before its removal commits
-			a.bounced.add(p.Number)
-			told := p.Clone()
-			told.Number = 0
-			a.r.bounce(told, v.err)
-		}
-		return false
+	v := c.filterInbound(p)
+	if !v.drop {
+		return true
 	}
-	return true
+
+	if !a.bounced.has(p.Number) {
+		a.r.noteRejected(p, v, RejectedInbound)
+	}
+	a.r.acknowledge(Acknowledged{User: a.user, Numbers: []uint64{p.Number}})
+	if v.err != nil && (p.Number == 0 || !a.bounced.has(p.Number)) { // another session may read it before its removal commits
+		a.bounced.add(p.Number)
+		told := p.Clone()
+		told.Number = 0
+		a.r.bounce(told, v.err)
+	}
+	return false
 }
 
 // acknowledge tells the message store to remove messages from the recipient's queue of unacknowledged messages.

@@ -14,15 +14,12 @@ func (a *Actor) receive(p *stanza.Packet) {
 			a.r.bounce(p, stanza.FromFault(isolatedFault("message.receive", a.user)))
 			return
 		}
-		for _, filter := range a.r.reg.inboundFilters {
-			if v := filter(c, p); v.drop {
-				a.r.count.filtered.Add(1)
-				a.r.noteRejected(p, v, RejectedInbound)
-				if v.err != nil {
-					a.r.bounce(p, v.err)
-				}
-				return
+		if v := c.filterInbound(p); v.drop {
+			a.r.noteRejected(p, v, RejectedInbound)
+			if v.err != nil {
+				a.r.bounce(p, v.err)
 			}
+			return
 		}
 	}
 	if p.Kind == stanza.KindPresence {
@@ -125,30 +122,5 @@ func (a *Actor) perform(c *Ctx, p *stanza.Packet, do action) {
 	case doStore, doRefuse:
 		a.r.noteRejected(p, Drop, RejectedNoSession)
 		a.r.bounce(p, stanza.NewError(stanza.ServiceUnavailable, ""))
-	}
-}
-
-// FilterPersisted runs the filters that decide whether a recipient accepts a message that is about to be persisted.
-func (r *Router) FilterPersisted(recipient jid.JID, p *stanza.Packet) Verdict {
-	for _, filter := range r.reg.persistFilters {
-		if v := filter(r.state, recipient, p); v.drop {
-			return v
-		}
-	}
-	return Pass
-}
-
-// deliver sends a stanza once to each of the sessions. For a message it then notifies the features.
-func (a *Actor) deliver(c *Ctx, p *stanza.Packet, to []*Attached) {
-	for _, at := range to {
-		a.Deliver(at, p)
-	}
-	if p.Kind == stanza.KindMessage {
-		for _, fn := range a.r.reg.messageIn {
-			fn(c, p, to)
-		}
-		if p.Number != 0 && a.r.reg.messageStore != nil {
-			a.r.reg.messageStore.Delivered(p, to)
-		}
 	}
 }

@@ -21,7 +21,7 @@ func withFlakyLog(t *testing.T, fn func(g *rig, alice *client, failing *atomic.B
 	)
 	simulateWith(t, 2, func(reg *Registry) {
 		reg.SetRecorder(fakeRecorder{})
-		reg.OnMessageSend(func(c *Ctx, p *stanza.Packet) bool {
+		reg.Pipeline.Take.Add(func(c *Ctx, p *stanza.Packet) bool {
 			c.ProposeMessage(func(c *Ctx, res fsm.Result) {
 				if res.Err != nil {
 					c.ReplyFault(p, res.Err)

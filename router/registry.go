@@ -8,7 +8,6 @@ import (
 
 	"muster/fsm"
 	"muster/internal/jid"
-	"muster/log"
 	"muster/router/presencestore"
 	"muster/router/session"
 	"muster/router/stanza"
@@ -56,6 +55,8 @@ type iqKey struct {
 
 // Registry is where features register. It is complete before the router starts and never changes after that.
 type Registry struct {
+	Pipeline Pipeline // the stages that a stanza passes
+
 	router              *Router
 	iq                  map[iqKey]IQHandler
 	unknownUserIQ       map[iqKey]func(*stanza.Packet) *stanza.Packet
@@ -73,24 +74,11 @@ type Registry struct {
 	onLapse             []func(*Ctx, *Recorded)
 	onGraceEnd          []func()
 	onUnbind            []func(*Ctx, bool)
-	outboundFilters     []func(*Ctx, *stanza.Packet) *stanza.Error
-	rewrite             []func(*Ctx, *stanza.Packet) *stanza.Packet
-	filters             []Filter
-	sessionFilter       func(*Ctx, *Attached, *stanza.Packet) bool
 	onWalls             []func(WallChange)
-	onStopped           []func(*Ctx, *stanza.Packet, Stopper)
-	onRejected          func(p *stanza.Packet, v Verdict, cause Rejection)
-	presenceFilters     []Filter
-	inboundFilters      []func(*Ctx, *stanza.Packet) Verdict
 	presenceOut         []func(*Ctx, *stanza.Packet) bool
 	presenceIn          []func(*Ctx, *stanza.Packet) bool
-	recordTransient     func(*Ctx, *stanza.Packet) *log.Entry
 
-	messageSend      []func(*Ctx, *stanza.Packet) bool
-	messageOut       []func(*Ctx, *stanza.Packet)
-	messageIn        []func(*Ctx, *stanza.Packet, []*Attached)
 	onStop           []func(context.Context)
-	persistFilters   []func(fsm.Reader, jid.JID, *stanza.Packet) Verdict
 	recorder         Recorder
 	messageStore     MessageStore
 	copier           Copier
@@ -191,29 +179,6 @@ func (g *Registry) OnBind(fn func(c *Ctx)) { g.onBind = append(g.onBind, fn) }
 // session's stored presence.
 func (g *Registry) OnUnbind(fn func(c *Ctx, clean bool)) { g.onUnbind = append(g.onUnbind, fn) }
 
-// FilterOut registers a filter that runs before a stanza from one of the user's clients is handled. An error rejects
-// the stanza: a request or message is bounced, presence is dropped silently.
-func (g *Registry) FilterOut(fn func(c *Ctx, p *stanza.Packet) *stanza.Error) {
-	g.outboundFilters = append(g.outboundFilters, fn)
-}
-
-// RewriteMessage registers fn to strip server-only elements from the messages that the user's clients send. It runs
-// after the FilterOut filters, and returns p or a replacement.
-func (g *Registry) RewriteMessage(fn func(c *Ctx, p *stanza.Packet) *stanza.Packet) {
-	g.rewrite = append(g.rewrite, fn)
-}
-
-// FilterIn registers a filter for the stanzas that others send to this user. It runs before delivery.
-func (g *Registry) FilterIn(fn func(c *Ctx, p *stanza.Packet) Verdict) {
-	g.inboundFilters = append(g.inboundFilters, fn)
-}
-
-// FilterSession registers the filter that decides whether a stanza is delivered to a particular session. It is called
-// only for sessions that have the TagAttr attribute.
-func (g *Registry) FilterSession(accepts func(c *Ctx, at *Attached, p *stanza.Packet) bool) {
-	g.sessionFilter = accepts
-}
-
 // OnPresenceOut registers a handler for directed and broadcast presence from the user's sessions. fn returns true if it
 // has handled the stanza. Unhandled presence is routed if it has a 'to' address, and otherwise published as the
 // session's presence.
@@ -227,34 +192,8 @@ func (g *Registry) OnPresenceIn(fn func(c *Ctx, p *stanza.Packet) bool) {
 	g.presenceIn = append(g.presenceIn, fn)
 }
 
-// OnMessageSend registers a handler that runs before a message from one of the user's sessions is routed. A handler
-// that returns true is responsible for the message, and must call Sent or reply with an error.
-func (g *Registry) OnMessageSend(fn func(c *Ctx, p *stanza.Packet) bool) {
-	g.messageSend = append(g.messageSend, fn)
-}
-
-// FilterPersisted registers a filter that can reject a message on the recipient's behalf before the message is
-// persisted. The filter runs in the sender's actor and reads the control log's state.
-//
-// The feature's FilterIn filter checks the same message again at the recipient, after it is persisted. Both filters
-// must apply the same rules.
-func (g *Registry) FilterPersisted(fn func(state fsm.Reader, recipient jid.JID, p *stanza.Packet) Verdict) {
-	g.persistFilters = append(g.persistFilters, fn)
-}
-
 // OnStop registers fn to run when the router stops, after the sessions have left.
 func (g *Registry) OnStop(fn func(ctx context.Context)) { g.onStop = append(g.onStop, fn) }
-
-// OnMessageOut registers fn to run after a message from one of the user's sessions was routed.
-func (g *Registry) OnMessageOut(fn func(c *Ctx, p *stanza.Packet)) {
-	g.messageOut = append(g.messageOut, fn)
-}
-
-// OnMessageIn registers fn to run after a message was delivered to a user. fn receives the sessions that got the
-// message.
-func (g *Registry) OnMessageIn(fn func(c *Ctx, p *stanza.Packet, delivered []*Attached)) {
-	g.messageIn = append(g.messageIn, fn)
-}
 
 // OnRow registers fn to run for every change of the presence store, in order per user. Further changes wait while fn
 // runs, so it must only read state and queue work for actors with Router.Active.

@@ -170,7 +170,7 @@ func TestResumedElsewhere(t *testing.T) {
 	for _, node := range []uint32{1, 2} {
 		t.Run(fmt.Sprint("session on node ", node), func(t *testing.T) {
 			simulateWith(t, 2, func(reg *Registry) {
-				reg.OnMessageSend(func(c *Ctx, p *stanza.Packet) bool {
+				reg.Pipeline.Take.Add(func(c *Ctx, p *stanza.Packet) bool {
 					c.Async(func(context.Context) error { return nil }, func(c *Ctx, _ error) { c.ResumedElsewhere() })
 					return true
 				})

@@ -1,28 +1,13 @@
 package router
 
 import (
-	"fmt"
-
 	"muster/fsm"
 	"muster/log"
 	"muster/router/stanza"
 )
 
-// RecordTransient lets a feature log transient messages: those that are routed directly instead of being stored for
-// delivery.
-//
-// The given function is called for each such message from a client. It returns an entry for the message log, or nil to
-// log nothing. The message is routed and acknowledged only after that entry is committed.
-func (g *Registry) RecordTransient(entry func(c *Ctx, p *stanza.Packet) *log.Entry) {
-	g.recordTransient = entry
-}
-
-// sendTransient routes a message that is not stored.
-func (a *Actor) sendTransient(c *Ctx, p *stanza.Packet) {
-	var e *log.Entry
-	if a.r.reg.recordTransient != nil {
-		e = a.r.reg.recordTransient(c, p)
-	}
+// sendTransient routes a message that is not stored, once its record e, if any, is committed.
+func (a *Actor) sendTransient(c *Ctx, p *stanza.Packet, e *log.Entry) {
 	if e == nil {
 		a.routeTransient(c, p, a.Route)
 		return
@@ -49,7 +34,7 @@ func (a *Actor) routeTransient(c *Ctx, p *stanza.Packet, route func(*stanza.Pack
 	}
 
 	route(p)
-	a.sent(c, p)
+	c.Sent(p)
 }
 
 // RoutedAsTransient reports, once, that a session's message was routed without being stored. The user's other sessions
@@ -59,32 +44,4 @@ func (a *Actor) RoutedAsTransient(p *stanza.Packet) bool {
 	routed := a.routed.has(key)
 	a.routed.remove(key)
 	return routed
-}
-
-// Sent tells the features (OnMessageOut) that a client's message was sent. An OnMessageSend handler that sends the
-// message itself must call Sent afterwards.
-func (c *Ctx) Sent(p *stanza.Packet) { c.sent(c, p) }
-
-// AdmissionKey returns the ID under which the message filters saw the current message (Submission.Key). Filters use the
-// ID to recognize a message that is submitted twice. The result is "" if no filter is active.
-func (c *Ctx) AdmissionKey(p *stanza.Packet) string {
-	switch {
-	case c.Session == nil:
-		return c.admittedAs
-	case !c.r.Filtering():
-		return ""
-	}
-	return c.submissionKey(p)
-}
-
-// SetAdmissionKey sets the key that AdmissionKey returns for a message that was not sent by a client session.
-func (a *Actor) SetAdmissionKey(key string) { a.admittedAs = key }
-
-func (c *Ctx) submissionKey(p *stanza.Packet) string {
-	at := c.Session
-	key := fmt.Sprintf("%x.%d.%x", at.ID, at.claims, at.current)
-	if c.copies {
-		key += "." + p.To.String()
-	}
-	return key
 }

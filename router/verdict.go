@@ -45,3 +45,24 @@ func (v Verdict) Because(reason FilterReason) Verdict {
 
 // Reason returns the reason that the filter gave.
 func (v Verdict) Reason() FilterReason { return v.reason }
+
+// Stopper tells what blocked a stanza: an ethical wall or a message filter.
+type Stopper uint8
+
+// The compliance controls that can block a stanza.
+const (
+	ByWall   Stopper = iota
+	ByFilter         // an admission filter, such as the compliance server's, rejected the stanza with a stanza error
+)
+
+// Rejection tells why a message was not delivered.
+type Rejection uint8
+
+// The causes of a rejection.
+const (
+	RejectedOutbound  Rejection = iota // by the stage SenderBlocks, Content or SenderPolicy
+	RejectedAdmission                  // by an admission filter
+	RejectedInbound                    // by a stage of the recipient; a persisted message is still in the queue
+	RejectedNoSession                  // no session can receive it, and it is not persisted
+	RejectedNoAccount
+)

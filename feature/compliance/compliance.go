@@ -89,9 +89,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	if f.r.MessageLog() == nil {
 		return nil
 	}
-	reg.RecordTransient(f.recorder.Transient)
-	reg.FilterOut(f.recorder.ObserveOffer)
-	reg.OnStopped(f.recorder.Stopped)
+	reg.Pipeline.RecordTransient.Add(f.recorder.Transient)
+	reg.Pipeline.Observe.Add(f.recorder.ObserveOffer)
+	reg.Pipeline.Stopped.Add(f.recorder.Stopped)
 	reg.Schedule(f.gapKeeping())
 	reg.Watch(state.Records, func(c fsm.Change) {
 		if c.Before == nil {

@@ -103,7 +103,7 @@ import (
 )
 
 // Features returns what the server can do, a line each: the one list that the
-// server, the command line and the tests have. Screens run in this order.
+// server, the command line and the tests have. router.Pipeline orders their message handlers.
 // release is the software's, which clients may ask for.
 func Features(release string) []router.Feature {
 	features, _ := assemble(release)
@@ -183,9 +183,9 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	active := activity.New()
 	index := aliases.New(relayed)
 	all := []router.Feature{
-		walls.New(peers),                // before the features that read the walls in Setup
-		rules,                           // the first filter: no other feature sees what it rejects
-		complianceserver.New(federated), // the first admission filter: the later ones see a message as it is delivered
+		walls.New(peers), // before the features that read the walls in Setup
+		rules,
+		complianceserver.New(federated),
 		account.New(accountHasData, ldap.CheckNewJID),
 		rosters,
 		groups,          // before presence: it takes what is for rooms
@@ -264,8 +264,8 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 		move.New(peers, accounts, rosters, relayed, messages).OnArrival(ldap.RecordEntryID),
 		federated,
 		sipDomains,
-		queue,    // last of those with addresses: what no other has may be another server's
-		database, // after all other message filters: blocking mode stores what they admit
+		queue, // last of those with addresses: what no other has may be another server's
+		database,
 	}
 	for _, f := range all {
 		if u, ok := f.(interface{ UseAliases(names.Index) }); ok {

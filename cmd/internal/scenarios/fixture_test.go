@@ -169,7 +169,7 @@ func (w *world) newNode(id uint32, options []any) *node {
 		t.Fatal(err)
 	}
 	n.registerBuiltins()
-	n.router.Registry().FilterMessages(&w.filter)
+	n.router.Registry().Pipeline.Admit.Add(&w.filter)
 	return n
 }
 

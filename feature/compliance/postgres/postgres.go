@@ -79,7 +79,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return nil
 	}
 	reg.Schedule(f.exporting())
-	reg.FilterMessages(&gate{f: f})
+	reg.Pipeline.Escrow.Add(&gate{f: f})
 	reg.OnCallNode(askStatus, f.answerStatus)
 	reg.OnStop(func(context.Context) {
 		f.stopped.Store(true)

@@ -52,11 +52,10 @@ func (f *Feature) classify(p *stanza.Packet) string {
 }
 
 // observeIQ reports requests that configure, moderate or destroy a room.
-func (f *Feature) observeIQ(_ *router.Ctx, p *stanza.Packet) *stanza.Error {
+func (f *Feature) observeIQ(_ *router.Ctx, p *stanza.Packet) {
 	if p.Kind == stanza.KindIQ && p.Type == stanza.TypeSet && f.reports(roomEvent) && (p.Has(stanza.NSMUC+"#owner", "") || p.Has(stanza.NSMUC+"#admin", "")) {
 		f.notify(roomEvent, rand.Text(), p)
 	}
-	return nil
 }
 
 // observeEnd reports the unavailable presence that the end of a session implies.

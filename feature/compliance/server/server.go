@@ -103,9 +103,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		Config: func() outside.Config {
 			return outside.Config{Servers: serversOf(f.r.Live()), Timeout: f.r.Live().Duration(setTimeout)}
 		}})
-	reg.FilterMessages(filter{f, []string{messageEvent, roomMessageEvent}})
-	reg.FilterPresence(filter{f, []string{presenceEvent, subscriptionEvent, roomEvent}})
-	reg.FilterOut(f.observeIQ)
+	reg.Pipeline.Admit.Add(filter{f, []string{messageEvent, roomMessageEvent}})
+	reg.Pipeline.AdmitPresence.Add(filter{f, []string{presenceEvent, subscriptionEvent, roomEvent}})
+	reg.Pipeline.Observe.Add(f.observeIQ)
 	reg.OnUnbind(f.observeEnd)
 	return nil
 }

@@ -48,10 +48,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(router.Account, stanza.NSBlocking, "unblock", f.change("unblock"))
 	reg.Advertise(router.Domain, stanza.NSBlocking)
 	reg.Advertise(router.Account, stanza.NSBlocking)
-	reg.FilterOut(f.filterOut)
-	reg.FilterIn(f.filterIn)
-	reg.FilterPersisted(f.filterPersisted)
-	reg.FilterSession(f.accepts)
+	reg.Pipeline.SenderBlocks.Add(f.filterOut)
+	reg.Pipeline.RecipientBlocks.Add(f.filterIn)
+	reg.Pipeline.SessionBlocks.Add(f.accepts)
 	for _, scope := range []router.Scope{router.Account, router.Domain} {
 		reg.HandleIQ(scope, nsPrivacy, "query", f.privacy)
 		reg.Advertise(scope, nsPrivacy)

@@ -3,7 +3,6 @@ package blocking
 import (
 	"muster/feature/contacts/blocking/reach"
 	"muster/feature/contacts/blocking/state"
-	"muster/fsm"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -66,7 +65,16 @@ func wallError() *stanza.Error {
 }
 
 // filterIn answers a denied sender as if the user were not there.
-func (f *Feature) filterIn(c *router.Ctx, p *stanza.Packet) router.Verdict {
+func (f *Feature) filterIn(to router.Recipient, p *stanza.Packet) router.Verdict {
+	c := to.Actor
+	if c == nil { // the rules are not cached, and the sessions' lists come from the presence store
+		rules, resource := reach.Load(to.State, to.User), ""
+		if p.To.Bare() == to.User {
+			resource = p.To.Resource
+		}
+		return bounce(rules.Inbound(f.r, resource, p.From, inbound(p)))
+	}
+
 	if p.From.IsZero() {
 		return router.Pass
 	}
@@ -105,15 +113,6 @@ func (f *Feature) accepts(c *router.Ctx, at *router.Attached, p *stanza.Packet) 
 		from, _ = jid.Parse(p.Element(carbon).Find(stanza.NSForward, "forwarded").Find(stanza.NSClient, "message").Attr("from"))
 	}
 	return from.IsZero() || reach.Of(c).Check(f.r, reach.TagOf(at).Active, from, inbound(p)) != reach.List
-}
-
-// filterPersisted is filterIn outside the recipient's actor, as for a message that is about to be persisted.
-func (f *Feature) filterPersisted(r fsm.Reader, recipient jid.JID, p *stanza.Packet) router.Verdict {
-	rules, resource := reach.Load(r, recipient), ""
-	if p.To.Bare() == recipient {
-		resource = p.To.Resource
-	}
-	return bounce(rules.Inbound(f.r, resource, p.From, inbound(p)))
 }
 
 // bounce returns the decision on a message or a request.

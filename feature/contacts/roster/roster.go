@@ -67,7 +67,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(company.Rosters, f.groupChanged)
 	reg.Watch(company.Revisions, func(ch fsm.Change) { f.groupRevision = company.DecodeRevision(ch) })
 	following.Watch(reg, followedChanged)
-	reg.FilterOut(observeReply)
+	reg.Pipeline.Observe.Add(observeReply)
 	reg.OnBind(catchUp)
 	outbox.Setup(reg)
 	return nil

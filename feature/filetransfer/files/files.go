@@ -166,7 +166,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Files, f.changed)
 	reg.Watch(cluster.NodeTable, func(fsm.Change) { f.nodesChanged() })
 	reg.OnReload(f.nodesChanged)
-	reg.OnMessageOut(f.sent)
+	reg.Pipeline.Sent.Add(f.sent)
 	reg.OnCallNode(drainQuery, f.answerDrain)
 	reg.OnCallNode(reportQuery, f.answerReport)
 	reg.OnCallNode(censusQuery, f.answerCensus)

@@ -31,19 +31,18 @@ func (f *Feature) scheduleWalledRetractions(reg *router.Registry) {
 		retractor: retractor{f: f, limit: maxWalledRetractions},
 	}
 
-	reg.OnStopped(func(c *router.Ctx, p *stanza.Packet, by router.Stopper) {
+	reg.Pipeline.Stopped.Add(func(c *router.Ctx, p *stanza.Packet, by router.Stopper) {
 		if by == router.ByWall {
 			w.add(c, p)
 		}
 	})
 
 	// A room refuses a user whom a wall has removed like any other non-occupant.
-	reg.FilterOut(func(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+	reg.Pipeline.Observe.Add(func(c *router.Ctx, p *stanza.Packet) {
 		walls := f.r.Walls()
 		if walls != nil && p.Type == stanza.TypeGroupchat && walls.Covers(c.User()) {
 			w.add(c, p)
 		}
-		return nil
 	})
 
 	reg.Schedule(router.Job{

@@ -34,8 +34,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRevoke(f.revoked)
 	reg.OnBind(f.bound)
 	reg.Schedule(f.expiryJob())
-	reg.FilterPersisted(f.refuseInactive)
-	reg.FilterIn(func(c *router.Ctx, p *stanza.Packet) router.Verdict { return f.refuseInactive(c.State(), c.User(), p) })
+	reg.Pipeline.RecipientPolicy.Add(f.refuseInactive)
 	return nil
 }
 

@@ -1,10 +1,8 @@
 package account
 
 import (
-	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
-	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -14,16 +12,16 @@ var setRefuse = config.Bool("account.refuse_inactive", true, config.Cluster,
 
 // refuseInactive bounces a new message to an account that cannot log in. Messages that are already stored, the server's
 // own notices and those that follow a moving account stay, since the user may be enabled again.
-func (f *Feature) refuseInactive(r fsm.Reader, to jid.JID, p *stanza.Packet) router.Verdict {
+func (f *Feature) refuseInactive(to router.Recipient, p *stanza.Packet) router.Verdict {
 	if p.Kind != stanza.KindMessage || p.Number != 0 || p.From.Local == "" || !f.reg.Router().Live().Bool(setRefuse) {
 		return router.Pass
 	}
 	if t := p.MessageType(); t != stanza.TypeChat && t != stanza.TypeNormal || !p.Has(stanza.NSClient, "body") {
 		return router.Pass
 	}
-	name := to.String()
-	status, ok := user.StatusOf(r, name)
-	if !ok || status.Live() || user.Moving(r, name) {
+	name := to.User.String()
+	status, ok := user.StatusOf(to.State, name)
+	if !ok || status.Live() || user.Moving(to.State, name) {
 		return router.Pass
 	}
 	var reason string

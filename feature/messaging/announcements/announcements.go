@@ -54,7 +54,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Table, func(c fsm.Change) { f.load(c.After != nil) })
 	reg.OnRow(f.presenceChanged)
 	reg.OnBind(f.offer) // a session that comes from another home node is already available
-	reg.FilterOut(f.takeReceipt)
+	reg.Pipeline.Observe.Add(f.takeReceipt)
 	reg.Schedule(router.Job{Name: "announcement-receipts", Where: jobs.EveryNode, Wake: f.receipts.wake, Step: f.writeReceipts})
 	reg.Schedule(router.Job{Name: "announcement-expiry", Every: time.Hour, Step: f.deleteExpired})
 	return nil

@@ -32,11 +32,11 @@ func requestReceipt(c *router.Ctx, at *router.Attached) {
 	c.DeliverUnfiltered(at, stanza.WithInner(stanza.KindIQ, stanza.TypeGet, id, jid.JID{Domain: at.JID.Domain}, at.JID, ping))
 }
 
-// takeReceipt watches a client's stanzas for the answer to that ping. It rejects none.
-func (f *Feature) takeReceipt(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+// takeReceipt watches a client's stanzas for the answer to that ping.
+func (f *Feature) takeReceipt(c *router.Ctx, p *stanza.Packet) {
 	digits, ours := strings.CutPrefix(p.ID, idPrefix)
 	if !ours || p.Kind != stanza.KindIQ || p.IsRequest() || !c.Own() || !p.To.IsZero() && p.To != (jid.JID{Domain: c.User().Domain}) {
-		return nil
+		return
 	}
 	id, err := strconv.ParseUint(digits, 10, 64)
 	who, exists := state.RecipientOf(c.State(), c.User().String())
@@ -46,7 +46,6 @@ func (f *Feature) takeReceipt(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 		f.receipts.unwritten[who] = id
 		f.receipts.wake.Send()
 	}
-	return nil
 }
 
 // received returns the ID of the last announcement that a user has confirmed.

@@ -57,7 +57,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	reg.FilterOut(func(c *router.Ctx, p *stanza.Packet) *stanza.Error { return RefuseForward(c, p, p.To) })
+	reg.Pipeline.SenderPolicy.Add(func(c *router.Ctx, p *stanza.Packet) *stanza.Error { return RefuseForward(c, p, p.To) })
 	if reg.Router().Messages() == nil {
 		return nil // no message log: nothing is archived
 	}
@@ -68,7 +68,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		reg.Advertise(scope, stanza.NSMAM, nsExtended, nsGroupchat, nsText)
 	}
 	reg.Advertise(router.Account, stanza.NSRSM)
-	reg.RewriteMessage(authorship.FromUser)
+	reg.Pipeline.Rewrite.Add(authorship.FromUser)
 	reg.AddBoundElement(func(user jid.JID) []byte {
 		if f.external != nil && f.external.Continues(reg.Router().Messages(), user.String()) {
 			return nil // a login must not wait for the external archive

@@ -77,19 +77,19 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	reg.OnCall(callSend, f.handleSend)
 	reg.OnStop(func(context.Context) { f.stop.Do(func() { close(f.stopped) }) })
-	reg.FilterPersisted(refuseReplies)
-	reg.FilterIn(func(c *router.Ctx, p *stanza.Packet) router.Verdict {
-		f.recordBounce(c, p)
-		return refuseReplies(c.State(), c.User(), p)
-	})
+	reg.Pipeline.RecipientPolicy.Add(f.refuseReplies)
 	f.setupUsage(reg)
 	return nil
 }
 
 // refuseReplies bounces messages to a bot, which would otherwise stay in its offline queue unread.
-func refuseReplies(r fsm.Reader, to jid.JID, p *stanza.Packet) router.Verdict {
+func (f *Feature) refuseReplies(to router.Recipient, p *stanza.Packet) router.Verdict {
+	if to.Actor != nil {
+		f.recordBounce(to.Actor, p)
+	}
+
 	switch {
-	case p.Kind != stanza.KindMessage || !strings.HasSuffix(to.Local, state.Suffix) || state.BotID(r, to.String()) == 0:
+	case p.Kind != stanza.KindMessage || !strings.HasSuffix(to.User.Local, state.Suffix) || state.BotID(to.State, to.User.String()) == 0:
 		return router.Pass
 	case p.Has(stanza.NSClient, "body"):
 		return router.Bounce(stanza.NewError(stanza.NotAcceptable, "this bot does not receive messages")).Because(router.FilteredBot)

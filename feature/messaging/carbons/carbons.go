@@ -36,8 +36,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Advertise(router.Domain, stanza.NSCarbons)
 	reg.Advertise(router.Account, stanza.NSCarbons)
 	reg.EnableAtBind(router.FeatureRequest{Space: stanza.NSCarbons, Local: "enable"}, router.Attr{Key: mark, Value: "on"})
-	reg.OnMessageOut(sent)
-	reg.OnMessageIn(received)
+	reg.Pipeline.Sent.Add(sent)
+	reg.Pipeline.Delivered.Add(received)
 	reg.SetCopier(f)
 	return nil
 }

@@ -30,7 +30,7 @@ func (*Feature) Name() string { return "displayed" }
 // Setup implements router.Feature.
 func (*Feature) Setup(reg *router.Registry) error {
 	reg.Advertise(router.Account, "urn:xmpp:mds:server-assist:0")
-	reg.RewriteMessage(take)
+	reg.Pipeline.Rewrite.Add(take)
 	return nil
 }
 

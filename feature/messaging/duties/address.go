@@ -7,9 +7,7 @@ import (
 	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/revision"
 	roomstate "muster/feature/messaging/rooms/state"
-	"muster/fsm"
 	"muster/fsm/user"
-	"muster/internal/jid"
 	"muster/internal/model/signaling"
 	"muster/router"
 	"muster/router/stanza"
@@ -88,25 +86,19 @@ func (f *Feature) ring(c *router.Ctx, p *stanza.Packet, d state.Duty, signal jin
 	c.SendAfter(p, func(func(*router.Ctx)) { c.SendCopies(copies) })
 }
 
-// refuseOthers rejects the messages that takeMessage has not seen. They would stay in the duty's offline queue unread.
-func refuseOthers(r fsm.Reader, to jid.JID, p *stanza.Packet) router.Verdict {
-	if p.Kind != stanza.KindMessage || !user.IsDuty(r, to.String()) {
-		return router.Pass
-	}
-	if p.Has(stanza.NSClient, "body") || jingle.ProposesCall(p) {
-		return router.Bounce(stanza.NewError(stanza.NotAllowed, textOnlyLocal))
-	}
-	return router.Drop
-}
-
-func (f *Feature) filterIn(c *router.Ctx, p *stanza.Packet) router.Verdict {
-	if len(c.Sessions()) > 0 { // spares nearly all stanzas the lookup
+// refuseOthers rejects the messages that takeMessage has not seen, which would stay in the duty's offline queue unread,
+// and remote subscription requests.
+func (f *Feature) refuseOthers(to router.Recipient, p *stanza.Packet) router.Verdict {
+	if to.Actor != nil && len(to.Actor.Sessions()) > 0 { // spares nearly all stanzas the lookup
 		return router.Pass
 	}
 
 	remoteRequest := p.Kind == stanza.KindPresence && p.Type == stanza.TypeSubscribe && !f.r.IsLocal(p.From)
-	if remoteRequest && user.IsDuty(c.State(), c.User().String()) {
+	switch {
+	case p.Kind != stanza.KindMessage && !remoteRequest, !user.IsDuty(to.State, to.User.String()):
+		return router.Pass
+	case remoteRequest, p.Has(stanza.NSClient, "body"), jingle.ProposesCall(p):
 		return router.Bounce(stanza.NewError(stanza.NotAllowed, textOnlyLocal))
 	}
-	return refuseOthers(c.State(), c.User(), p)
+	return router.Drop
 }

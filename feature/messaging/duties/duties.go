@@ -56,9 +56,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return nil // no message log: there are no rooms
 	}
 
-	reg.OnMessageSend(f.takeMessage)
-	reg.FilterPersisted(refuseOthers)
-	reg.FilterIn(f.filterIn)
+	reg.Pipeline.Take.Add(f.takeMessage)
+	reg.Pipeline.RecipientPolicy.Add(f.refuseOthers)
 
 	reg.HandleIQ(router.Domain, namespace, "duties", f.listForClient)
 	reg.HandleIQ(router.Domain, namespace, "members", f.membersForClient)

@@ -80,7 +80,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.SetRecorder(recorder{f.taken, f.r.Messages()})
 	reg.NumberCopies(copyNumber)
 	reg.OnCall(askUndeliverable, f.onUndeliverable)
-	reg.OnRejected(f.rejected)
+	reg.Pipeline.Rejected.Add(f.rejected)
 	reg.OnUnbind(f.ended)
 	reg.Watch(state.Sessions, f.recordChanged)
 	reg.OnStop(f.taken.stop)

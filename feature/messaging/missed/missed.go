@@ -120,7 +120,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		}
 		return f.server.Config()
 	}})
-	reg.FilterOut(f.presenceSent)
+	reg.Pipeline.Observe.Add(f.presenceSent)
 	reg.OnUnbind(f.noteSeen)
 	reg.OnCall(callUnread, f.answerUnread)
 	reg.Schedule(f.job())

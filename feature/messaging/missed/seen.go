@@ -36,17 +36,16 @@ type Capabilities interface {
 // notedKey is the key of the newest message number that a session's stored times cover.
 type notedKey struct{}
 
-// presenceSent notices that the user goes away, or leaves a room. It rejects nothing.
-func (f *Feature) presenceSent(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+// presenceSent notices that the user goes away, or leaves a room.
+func (f *Feature) presenceSent(c *router.Ctx, p *stanza.Packet) {
 	if p.Kind != stanza.KindPresence {
-		return nil
+		return
 	}
 
 	goesAway := p.Type == "" && p.To.IsZero() && !alert.ShowsPresent(p)
 	if goesAway || p.Type == stanza.TypeUnavailable {
 		f.noteSeen(c, true)
 	}
-	return nil
 }
 
 // noteSeen stores the times for c's session, if its user was present there until now.

@@ -37,7 +37,7 @@ func (*Feature) Name() string { return "multicast" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
-	reg.OnMessageSend(f.distribute)
+	reg.Pipeline.Take.Add(f.distribute)
 	reg.OnPresenceOut(f.distribute)
 	reg.AdvertiseWhile(func() bool { return f.limit() > 0 }, router.Domain, stanza.NSAddresses)
 	return nil

@@ -180,13 +180,13 @@ func (f *Feature) lookAgain(clients []jid.JID) {
 }
 
 // answered takes a client's answer out of what it sends.
-func (f *Feature) answered(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+func (f *Feature) answered(c *router.Ctx, p *stanza.Packet) {
 	if p.Kind != stanza.KindIQ || p.IsRequest() || !strings.HasPrefix(p.ID, "caps-") {
-		return nil
+		return
 	}
 	i := interestOf(c.Session)
 	if i == nil || i.question != p.ID {
-		return nil
+		return
 	}
 	i.question = ""
 	var (
@@ -199,7 +199,6 @@ func (f *Feature) answered(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	others := f.caps.settle(i.caps.ver, nodes, proven)
 	f.learned(c, c.Session, i, nodes)
 	f.lookAgain(others)
-	return nil
 }
 
 // AnnouncesMarkers reports whether a local client's presence is known to announce read markers (XEP-0333, XEP-0490).

@@ -50,9 +50,9 @@ func (f *Feature) WantsNode(c *router.Ctx, p *stanza.Packet, node string, answer
 }
 
 // directedAnswered takes the reply to a query of WantsNode.
-func (f *Feature) directedAnswered(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+func (f *Feature) directedAnswered(c *router.Ctx, p *stanza.Packet) {
 	if p.Kind != stanza.KindIQ || p.IsRequest() || !strings.HasPrefix(p.ID, "caps-") {
-		return nil
+		return
 	}
 	all, _ := c.Session.Data(directedCapsKey{}).([]*directedCaps)
 	for _, d := range all {
@@ -68,5 +68,4 @@ func (f *Feature) directedAnswered(c *router.Ctx, p *stanza.Packet) *stanza.Erro
 		}
 		d.answered(c)
 	}
-	return nil
 }

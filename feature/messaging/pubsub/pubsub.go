@@ -81,9 +81,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		reg.Identity(scope, "pubsub", "pep", "")
 	}
 	reg.DiscoItem(router.Account, nodeItems)
-	reg.FilterOut(f.answered)
-	reg.FilterOut(f.directedAnswered)
-	reg.OnMessageSend(f.decided)
+	reg.Pipeline.Observe.Add(f.answered)
+	reg.Pipeline.Observe.Add(f.directedAnswered)
+	reg.Pipeline.Take.Add(f.decided)
 	reg.OnReload(f.lastItems.clear)
 	reg.OnReload(f.ownChanges.reset)
 	reg.OnBind(f.bound)

@@ -104,7 +104,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	reg.HandleIQ(router.Account, choices.Namespace, "alerts", f.query)
 	reg.HandleUnknownUserIQ(choices.Namespace, "alerts", notPaused)
-	reg.FilterIn(f.filterAttention)
+	reg.Pipeline.Intercept.Add(f.filterAttention)
 	return nil
 }
 

@@ -53,10 +53,9 @@ func (rec *Recorder) Offer(c *router.Ctx, p *stanza.Packet) *log.Entry {
 	return inputEntry(c, rec.walled(offerRecord(p), p), p)
 }
 
-// ObserveOffer is an outbound screen that records a client's file offer while it is delivered. It rejects nothing.
-func (rec *Recorder) ObserveOffer(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+// ObserveOffer records a client's file offer while it is delivered.
+func (rec *Recorder) ObserveOffer(c *router.Ctx, p *stanza.Packet) {
 	if e := rec.Offer(c, p); e != nil {
 		rec.after(c, new(offerRecord(p)), e)
 	}
-	return nil
 }

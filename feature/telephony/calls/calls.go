@@ -59,13 +59,14 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnStop(func(context.Context) { stop() })
 	reg.AdvertiseWhile(func() bool { return !f.r.Live().Bool(enabled) }, router.Domain, featureCallsDisabled)
 	reg.AdvertiseWhile(func() bool { return !f.r.Live().Bool(screenSharing) }, router.Domain, featureScreenDisabled)
-	reg.FilterOut(f.filterOut)
+	reg.Pipeline.SenderPolicy.Add(f.refuseSignal)
+	reg.Pipeline.Observe.Add(f.observeSignal)
 	if f.r.Messages() == nil {
 		return nil
 	}
-	reg.FilterIn(f.doNotDisturb)
-	reg.RewriteMessage(f.keepForAccount)
-	reg.OnMessageOut(f.messageSent)
+	reg.Pipeline.Intercept.Add(f.doNotDisturb)
+	reg.Pipeline.Rewrite.Add(f.keepForAccount)
+	reg.Pipeline.Sent.Add(f.messageSent)
 	reg.OnUnbind(f.sessionEnded)
 	reg.OnCall(rpcAttached, answerAttached)
 	reg.OnCall(rpcDeliver, deliverHangup)

@@ -22,16 +22,21 @@ const (
 	retryPause = 2 * time.Second
 )
 
-// filterOut checks a client's signaling. Messages are observed later, when they have passed the admission filters.
-func (f *Feature) filterOut(c *router.Ctx, p *stanza.Packet) *stanza.Error {
+// refuseSignal checks a client's signaling.
+func (f *Feature) refuseSignal(_ *router.Ctx, p *stanza.Packet) *stanza.Error {
+	if s, ok := jingle.Read(p); ok {
+		return f.refusal(p, s)
+	}
+	return nil
+}
+
+// observeSignal follows a client's signaling. Messages are observed later, when they have passed the admission filters.
+func (f *Feature) observeSignal(c *router.Ctx, p *stanza.Packet) {
 	noteGroupCall(c, p)
 
 	s, ok := jingle.Read(p)
 	if !ok {
-		return nil
-	}
-	if err := f.refusal(p, s); err != nil {
-		return err
+		return
 	}
 	if s.Action == signaling.Proceed {
 		noteProceeded(c, p.To, s.ID)
@@ -39,7 +44,6 @@ func (f *Feature) filterOut(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 	if p.Kind == stanza.KindIQ && (!c.ReadOnly() || s.Action == signaling.End) {
 		f.observe(c, p, s)
 	}
-	return nil
 }
 
 func (f *Feature) messageSent(c *router.Ctx, p *stanza.Packet) {
