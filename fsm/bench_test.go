@@ -19,7 +19,7 @@ const (
 	benchBody    = 300 // bytes of the first row; the others are small
 )
 
-var benchTable = fsm.NewTable("bench")
+var benchTable = fsm.NewTable("bench", fsm.Impersonal)
 
 // benchModule writes six new rows per entry, the first with the entry's full body. The keys sort after the existing
 // rows of one of 256 users.

@@ -166,8 +166,8 @@ var (
 const IdempotencyWindow = 1 << 16
 
 var (
-	idempotencyKeys  = NewTable("idempotency").Unwatched()       // idempotency key → result of the entry
-	idempotencyOrder = NewTable("idempotency-order").Unwatched() // (log index, position in the batch) → idempotency key; used to prune the oldest
+	idempotencyKeys  = NewTable("idempotency", Naming(AfterPeriod, Internal)).Unwatched() // idempotency key → result of the entry
+	idempotencyOrder = NewTable("idempotency-order", Impersonal).Unwatched()              // (log index, position in the batch) → idempotency key; used to prune the oldest
 )
 
 // New opens the state machine of one log on a store, which may hold earlier state. It panics if two modules register
@@ -296,6 +296,9 @@ func (m *Machine) OnApply(fn func(index uint64, changes []Change)) {
 // OnReload registers fn to be called at the end of each Reload. Any row may then have changed without appearing in the
 // change feed, so caches must be rebuilt. Register before the first Apply.
 func (m *Machine) OnReload(fn func()) { m.reloads = append(m.reloads, fn) }
+
+// Tables returns the tables in order of registration.
+func (m *Machine) Tables() []*Table { return slices.Clone(m.tables) }
 
 // Applied returns the index of the last applied record.
 func (m *Machine) Applied() uint64 { return m.applied.Load() }

@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	toys  = fsm.NewTable("test.toys")
-	times = fsm.NewTable("test.times")
+	toys  = fsm.NewTable("test.toys", fsm.Impersonal)
+	times = fsm.NewTable("test.times", fsm.Impersonal)
 )
 
 var errToy = fault.Declare("test.toy", fault.Conflict, "%s is taken")
@@ -232,7 +232,7 @@ func TestChangesAreDecodedOnce(t *testing.T) {
 }
 
 func TestUnwatchedTablesAreStoredAndDigested(t *testing.T) {
-	index := fsm.NewTable("test.index").Unwatched()
+	index := fsm.NewTable("test.index", fsm.Impersonal).Unwatched()
 	r := fsmtest.New(t, fsm.Module{Name: "fsm/config", Tables: []*fsm.Table{index, toys},
 		Handlers: map[log.Kind]fsm.Handler{log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
 			tx.Put(index, []byte("i"), []byte("1"))
@@ -612,8 +612,8 @@ func TestRegistrationMistakesPanic(t *testing.T) {
 		"other log":     func() { _, _ = fsm.New(fsmtest.NewStore(), log.Message, toy()) },
 		"two handlers":  func() { _, _ = fsm.New(fsmtest.NewStore(), log.Control, toy(), mod("fsm/config", nil, log.SettingSet)) },
 		"two tables":    func() { _, _ = fsm.New(fsmtest.NewStore(), log.Control, toy(), mod("fsm/user", []*fsm.Table{toys})) },
-		"table name":    func() { fsm.NewTable("!bad") },
-		"no table name": func() { fsm.NewTable("") },
+		"table name":    func() { fsm.NewTable("!bad", fsm.Impersonal) },
+		"no table name": func() { fsm.NewTable("", fsm.Impersonal) },
 	}
 	for name, fn := range tests {
 		t.Run(name, func(t *testing.T) {

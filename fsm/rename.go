@@ -102,7 +102,7 @@ var indexBuiltKey = []byte("/built")
 // NewMentions declares a reverse index from JIDs to the rows of a table. The jids function returns the bare or full
 // JIDs that a row refers to.
 func NewMentions(name string, since log.ClusterVersion, of *Table, jids func(key, value []byte) []string) *Mentions {
-	of.index = &Mentions{NewTable(name).Since(since), of, jids}
+	of.index = &Mentions{NewTable(name, ByKey(1, WithAccount, Internal)).Since(since), of, jids}
 	return of.index
 }
 

@@ -17,15 +17,16 @@ type Table struct {
 	since  log.ClusterVersion
 	index  *Mentions // reverse index from JIDs to this table's rows; nil if there is none
 
+	personal  Personal
 	unwatched bool
 }
 
 // NewTable declares a table. The name is stable: it is part of every stored key.
-func NewTable(name string) *Table {
+func NewTable(name string, personal Personal) *Table {
 	if name == "" || strings.IndexByte(name, 0) >= 0 || strings.IndexByte(name, 0xff) >= 0 || name[0] == '!' {
 		panic("fsm: bad table name " + name)
 	}
-	return &Table{name: name, prefix: append([]byte(name), 0)}
+	return &Table{name: name, prefix: append([]byte(name), 0), personal: personal}
 }
 
 // Since declares that the table was added to an existing module in cluster version v. Below that version, handlers must

@@ -151,7 +151,7 @@ func benchCluster(b *testing.B, name string, n int) []*Group {
 	return groups
 }
 
-var benchTable = fsm.NewTable("bench")
+var benchTable = fsm.NewTable("bench", fsm.Impersonal)
 
 // benchModule writes one row for each entry.
 func benchModule() fsm.Module {

@@ -27,7 +27,7 @@ import (
 )
 
 // kv is the test machine's only table.
-var kv = fsm.NewTable("test.kv")
+var kv = fsm.NewTable("test.kv", fsm.Impersonal)
 
 // kvModule puts ("key=value") with SettingSet and refuses keys that begin with "!".
 func kvModule() fsm.Module {

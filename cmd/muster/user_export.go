@@ -21,7 +21,8 @@ const nsAccounts = "urn:xmpp:pie:0"
 type userExportCmd struct {
 	File   string `arg:"" help:"Output file; - for standard output."`
 	Format string `default:"xep0227" enum:"xep0227" help:"Export format: xep0227, which ejabberd and Prosody also read."`
-	Prefix string `help:"Only accounts whose JID has this prefix."`
+	Prefix string `xor:"users" help:"Only accounts whose JID has this prefix."`
+	Access string `xor:"users" placeholder:"JID" help:"Answer this user's request for access: add room messages, conversations with duties and other stored data, and omit the credentials."`
 	Quiet  bool   `short:"q" help:"Do not show progress."`
 }
 
@@ -30,6 +31,13 @@ func (c *userExportCmd) Run(a *app) (err error) {
 	var freshness migration.Freshness
 	if err := a.operate(a.ctx, "user.export-check", struct{}{}, &freshness); err != nil {
 		return err
+	}
+	if c.Access != "" {
+		account, err := call(a, adminapi.OpUserShow, adminapi.ByUser{User: c.Access})
+		if err != nil {
+			return err
+		}
+		c.Access = account.JID
 	}
 	out := a.out
 	if c.File != "-" {
@@ -60,7 +68,7 @@ func (c *userExportCmd) Run(a *app) (err error) {
 			}
 			fmt.Fprintf(w, "<user name='%s'>", xmltree.Escape(name))
 			number := line.next()
-			for place := (migration.Place{User: name + "@" + of, NoWait: true, Number: number, Prefix: c.Prefix}); ; {
+			for place := (migration.Place{User: name + "@" + of, NoWait: true, Number: number, Prefix: c.Prefix, Access: c.Access != ""}); ; {
 				var part migration.Part
 				if err := a.operate(a.ctx, "user.export", place, &part); err != nil {
 					return err
@@ -100,6 +108,10 @@ func (c *userExportCmd) Run(a *app) (err error) {
 
 // each calls fn for the accounts that are wanted, page by page.
 func (c *userExportCmd) each(a *app, fn func(name, domain string) error) error {
+	if c.Access != "" {
+		name, domain, _ := strings.Cut(c.Access, "@")
+		return fn(name, domain)
+	}
 	for after := ""; ; {
 		page, err := call(a, adminapi.OpUserList, adminapi.ListUsers{Prefix: c.Prefix, After: after, Limit: usersPerPage})
 		if err != nil {

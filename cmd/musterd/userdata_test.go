@@ -36,20 +36,21 @@ import (
 	"muster/router/userdata"
 )
 
-// portableModules returns the modules whose data follows an account. It fails the test for one that declares nothing.
+// portableModules returns the modules whose data follows an account. It fails the test for one that cannot export it.
 func portableModules(t *testing.T) (portable []fsm.Module) {
-	declared := map[string][]userdata.Kind{"fsm/token": userdata.Stays("login tokens are credentials")}
+	declared := map[string]bool{}
 	for _, f := range modules.Features("") {
-		if d, ok := f.(userdata.Declarer); ok {
-			declared[f.(router.Stateful).State().Name] = d.UserData()
+		if _, ok := f.(userdata.Declarer); ok {
+			declared[f.(router.Stateful).State().Name] = true
 		}
 	}
+	exported := func(t *fsm.Table) bool { return t.Personal().Ends != "" && t.Personal().Access == fsm.Exported }
 	for _, m := range modules.Control() {
 		switch {
-		case m.UserDeleted != nil && len(declared[m.Name]) == 0:
-			t.Errorf("%s has UserDeleted, so its feature must implement userdata.Declarer", m.Name)
-		case m.Name == "feature/identity/groups/state": // a move leaves the rows on the source; the simulation tests that, and the import
-		case m.UserDeleted != nil && slices.ContainsFunc(declared[m.Name], func(k userdata.Kind) bool { return k.Stays == "" }):
+		case m.Name == "fsm/user" || !slices.ContainsFunc(m.Tables, exported):
+		case !declared[m.Name]:
+			t.Errorf("%s has a table with fsm.Exported, so its feature must implement userdata.Declarer", m.Name)
+		default:
 			portable = append(portable, m)
 		}
 	}

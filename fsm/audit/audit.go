@@ -32,12 +32,12 @@ var MaxEntries = config.Int("audit.max_notes", 100_000, 1000, 10_000_000, config
 
 // Tables of this module.
 var (
-	Table      = fsm.NewTable("audit.notes") // sequence number → audit entry
-	countTable = fsm.NewTable("audit.count") // a single row with the number of audit entries and the last sequence number
+	Table      = fsm.NewTable("audit.notes", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // sequence number → audit entry
+	countTable = fsm.NewTable("audit.count", fsm.Impersonal)                                // a single row with the number of audit entries and the last sequence number
 
-	refusalTable = fsm.NewTable("audit.refusals").Since(7) // sequence numbers of the entries with an error
+	refusalTable = fsm.NewTable("audit.refusals", fsm.Impersonal).Since(7) // sequence numbers of the entries with an error
 
-	retainedTable = fsm.NewTable("audit.retained").Since(log.AuditRetention) // sequence number → time of a security entry beyond audit.max_notes
+	retainedTable = fsm.NewTable("audit.retained", fsm.Impersonal).Since(log.AuditRetention) // sequence number → time of a security entry beyond audit.max_notes
 )
 
 // Module returns the state machine module that stores the audit log.

@@ -30,8 +30,8 @@ const MaxDomains = 100
 
 // Tables of this module.
 var (
-	DomainTable  = fsm.NewTable("config.domains")  // set of IM domains, keyed by domain name
-	SettingTable = fsm.NewTable("config.settings") // (setting name, decimal node ID) → value; node 0 holds the cluster-wide value
+	DomainTable  = fsm.NewTable("config.domains", fsm.Impersonal)                                 // set of IM domains, keyed by domain name
+	SettingTable = fsm.NewTable("config.settings", fsm.Naming(fsm.WithAccount, fsm.Confidential)) // (setting name, decimal node ID) → value; node 0 holds the cluster-wide value
 )
 
 // InUse returns an error if a domain is in use and must not be removed.

@@ -1,9 +1,9 @@
 package goldentest
 
 import (
+	"bytes"
 	"math"
 	"slices"
-	"strings"
 	"testing"
 
 	"muster/fsm"
@@ -98,31 +98,32 @@ func ownedBy(modules []fsm.Module) func(log.KindInfo) bool {
 	}
 }
 
-// auditTables lists the tables that hold audit data. Their rows survive a user's deletion and have their own retention
-// rules.
-var auditTables = []string{"audit.notes", "files.trail", "reports.kept", "idempotency",
-	"compliance.holds", "compliance.members", "compliance.renames", "compliance.exports", "user.names", "user.names-in-messages", "move.finished", "move.renames", "move.successors"}
-
-// peerTables names the tables that list users of other clusters. The deletion and rename checks skip these tables,
-// because such a user may have the same JID as the local test user.
-var peerTables = []string{"peering.users", "peering.names", "user.remote"}
-
-// aliceRows maps each table that mentions the test user Alice to the key of one row that contains her JID.
-func aliceRows(r *fsmtest.Rig) map[string]string {
-	rows := map[string]string{}
-	for k, v := range r.Store.Rows() {
-		table, key, _ := strings.Cut(k, "\x00")
-		if k[0] != '!' && !slices.Contains(auditTables, table) && !slices.Contains(peerTables, table) && (strings.Contains(key, Alice.String()) || strings.Contains(v, Alice.String())) {
-			rows[table] = key
+// rowsNaming returns, for each table that has one of some ends or no personal data, the number of rows with a JID.
+func rowsNaming(r *fsmtest.Rig, name string, ends ...fsm.End) map[string]int {
+	rows := map[string]int{}
+	for _, t := range r.M.Tables() {
+		if end := t.Personal().Ends; end != "" && !slices.Contains(ends, end) {
+			continue
 		}
+		r.M.Scan(t, nil, nil, func(key, value []byte) bool {
+			if bytes.Contains(key, []byte(name)) || bytes.Contains(value, []byte(name)) {
+				rows[t.Name()]++
+			}
+			return true
+		})
 	}
 	return rows
 }
 
+// ownRows is rowsNaming for the tables whose rows follow an account.
+func ownRows(r *fsmtest.Rig, name string) map[string]int {
+	return rowsNaming(r, name, fsm.WithAccount, fsm.WithPurge)
+}
+
 // NamesAlice reports whether any row in the module's tables contains the JID of the test user Alice.
 func NamesAlice(r *fsmtest.Rig, m fsm.Module) bool {
-	rows := aliceRows(r)
-	return slices.ContainsFunc(m.Tables, func(t *fsm.Table) bool { return rows[t.Name()] != "" })
+	rows := ownRows(r, Alice.String())
+	return slices.ContainsFunc(m.Tables, func(t *fsm.Table) bool { return rows[t.Name()] > 0 })
 }
 
 // CheckDeletion deletes the test user Alice and fails the test for each table that still contains her JID.
@@ -131,8 +132,8 @@ func CheckDeletion(r *fsmtest.Rig) {
 	r.Must(user.CreateEntry(user.User{Name: "zoe@" + Alice.Domain, IM: true, Admin: true})) // add an administrator, because Alice cannot be deleted if she is the last one
 	r.Must(user.EraseEntry(Alice.String()))
 	Settle(r)
-	for table, key := range aliceRows(r) {
-		r.TB.Errorf("%s still has %q after %s was deleted", table, key, Alice)
+	for table := range ownRows(r, Alice.String()) {
+		r.TB.Errorf("%s still names %s after her deletion, against its declaration", table, Alice)
 	}
 	r.Verify()
 }

@@ -2,8 +2,8 @@ package goldentest
 
 import (
 	"slices"
-	"strings"
 
+	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
 	"muster/fsm/user"
@@ -16,17 +16,14 @@ var (
 		"sso.sessions", "sso.subjects", "sso.expiries", "scheme.planned", "scheme.skipped", "peering.duplicates", "sipfederation.dialogs"}
 	// removalTables lists the tables that may still contain a renamed user's old JID. They record that the JID was
 	// removed from a roster, so that clients can be notified, or an identifier that the account retains.
-	removalTables = []string{"roster.removed", "scheme.user-ids", "archive.occupant-seeds"}
+	removalTables = []string{"roster.removed", "scheme.user-ids"}
 )
 
-// rowsNaming returns, for each table, the number of rows that contain the given JID.
-func rowsNaming(r *fsmtest.Rig, name string) map[string]int {
-	rows := map[string]int{}
-	for k, v := range r.Store.Rows() {
-		table, key, _ := strings.Cut(k, "\x00")
-		if k[0] != '!' && !slices.Contains(auditTables, table) && !slices.Contains(peerTables, table) && !slices.Contains(removalTables, table) && (strings.Contains(key, name) || strings.Contains(v, name)) {
-			rows[table]++
-		}
+// presentRows is ownRows without the removalTables.
+func presentRows(r *fsmtest.Rig, name string) map[string]int {
+	rows := ownRows(r, name)
+	for _, table := range removalTables {
+		delete(rows, table)
 	}
 	return rows
 }
@@ -39,13 +36,13 @@ func CheckRename(r *fsmtest.Rig) {
 	no := ""
 	r.Must(user.UpdateEntry(from, user.Update{Email: &no})) // clear the email address, which may equal the JID but is not renamed
 	Settle(r)
-	before := rowsNaming(r, from)
+	before := presentRows(r, from)
 	r.Must(user.RenameEntry(from, to))
 	Settle(r)
-	for table := range rowsNaming(r, from) {
+	for table := range presentRows(r, from) {
 		r.TB.Errorf("%s still names %s after the rename", table, from)
 	}
-	after := rowsNaming(r, to)
+	after := presentRows(r, to)
 	for table, n := range before {
 		if after[table] < n && !slices.Contains(endedByRename, table) {
 			r.TB.Errorf("%s has %d of %d rows after a rename: move them in the module's UserRenamed", table, after[table], n)
@@ -58,9 +55,6 @@ func CheckRename(r *fsmtest.Rig) {
 // synchronization repeats.
 var endedByDeletion = []string{"bots.credentials", "bots.jids", "sync.lines", "sync.reach"}
 
-// endedByPurge lists the tables whose rows stay under the alias unless an administrator purges the account.
-var endedByPurge = []string{"files.files", "files.owned", "files.usages"}
-
 // CheckRestore deletes Alice reversibly. It fails the test for each table that names her meanwhile, has lost rows after
 // a restore, or has her alias after her erasure.
 func CheckRestore(r *fsmtest.Rig) {
@@ -68,35 +62,33 @@ func CheckRestore(r *fsmtest.Rig) {
 	name, no := Alice.String(), ""
 	r.Must(user.CreateEntry(user.User{Name: "zoe@" + Alice.Domain, IM: true, Admin: true}), user.UpdateEntry(name, user.Update{Email: &no}),
 		config.SetEntry(user.DeletedRetention.Name(), "1h", 0))
-	before := rowsNaming(r, name)
+	before := presentRows(r, name)
 	remove := func() (alias string) {
 		r.Must(user.DeleteEntry(r.M, name))
 		Settle(r)
 		return user.DeletedWith(r.M, name)[0].Alias
 	}
 	alias := remove()
-	for table := range rowsNaming(r, name) {
+	for table := range presentRows(r, name) {
 		if table != user.DeletedTable.Name() && table != "user.kept" {
 			r.TB.Errorf("%s still names %s after the deletion", table, name)
 		}
 	}
 	r.Must(user.RestoreEntry(alias, ""))
 	Settle(r)
-	after := rowsNaming(r, name)
+	after := presentRows(r, name)
 	for table, n := range before {
 		if after[table] < n && !slices.Contains(endedByRename, table) && !slices.Contains(endedByDeletion, table) {
 			r.TB.Errorf("%s has %d of %d rows after a restore: see the module's UserRetained and UserRestored", table, after[table], n)
 		}
 	}
-	for table := range rowsNaming(r, alias) {
+	for table := range presentRows(r, alias) {
 		r.TB.Errorf("%s still has the alias after a restore", table)
 	}
 	r.Must(user.EraseEntry(remove()))
 	Settle(r)
-	for table := range rowsNaming(r, alias) {
-		if !slices.Contains(endedByPurge, table) {
-			r.TB.Errorf("%s still has the alias after its erasure", table)
-		}
+	for table := range rowsNaming(r, alias, fsm.WithAccount) {
+		r.TB.Errorf("%s still has the alias after its erasure", table)
 	}
 	r.Verify()
 }

@@ -28,8 +28,8 @@ const (
 
 // Tables of this module.
 var (
-	Table    = fsm.NewTable("restore.info")     // a single row with the restore history
-	deferred = fsm.NewTable("restore.deferred") // deletions postponed until an administrator confirms the restore, keyed by (external system, object key)
+	Table    = fsm.NewTable("restore.info", fsm.Impersonal)     // a single row with the restore history
+	deferred = fsm.NewTable("restore.deferred", fsm.Impersonal) // deletions postponed until an administrator confirms the restore, keyed by (external system, object key)
 )
 
 var restoreAhead = fsm.RedateObstacle("restore", "the restore of this cluster is dated in the future")

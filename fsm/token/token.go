@@ -34,8 +34,8 @@ const (
 const day = 24 * time.Hour
 
 var (
-	clientTable = fsm.NewTable("token.clients") // (bare JID, client UUID) → cutoff day; the client's login tokens issued before that day are revoked
-	userTable   = fsm.NewTable("token.users")   // bare JID → login token revocations that apply to all of the user's clients
+	clientTable = fsm.NewTable("token.clients", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)) // (bare JID, client UUID) → cutoff day; the client's login tokens issued before that day are revoked
+	userTable   = fsm.NewTable("token.users", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))   // bare JID → login token revocations that apply to all of the user's clients
 )
 
 // Module returns the state machine module that stores FAST token revocations.

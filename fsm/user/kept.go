@@ -9,7 +9,7 @@ import (
 
 // A deleted account's own rows move to its alias. Its memberships would be visible there, as in a room's member list,
 // so modules set them aside in this table, and check at a restore whether they still apply.
-var kept = fsm.NewTable("user.kept").Since(SinceAccountIDs) // alias, kind, key → tick, value
+var kept = fsm.NewTable("user.kept", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // alias, kind, key → tick, value
 
 // Kept is a value that a module has set aside for a deleted account.
 type Kept struct {

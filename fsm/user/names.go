@@ -17,7 +17,7 @@ const SinceAccountIDs log.ClusterVersion = 7
 
 // names records how each local or peer account has left each of its JIDs. A tick is a time in Unix nanoseconds, raised
 // where necessary to order the rows. The empty key holds the latest tick.
-var names = fsm.NewTable("user.names").Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
+var names = fsm.NewTable("user.names", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
 
 // ID identifies an account: idSize bytes that no other account has.
 type ID string

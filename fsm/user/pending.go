@@ -15,7 +15,7 @@ import (
 // due when it is the first of both its JIDs.
 
 // RenameTable lists the pending renames, each under its old and its new JID.
-var RenameTable = fsm.NewTable("user.renames").Since(SinceRename)
+var RenameTable = fsm.NewTable("user.renames", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename)
 
 // Rename is a pending rename.
 type Rename struct {

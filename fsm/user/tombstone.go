@@ -15,8 +15,8 @@ import (
 
 // Tables of tombstones. Their keys are JIDs or aliases, and their values begin with the log index of the deletion.
 var (
-	TombstoneTable = fsm.NewTable("user.tombstones").Since(SinceEpochs)  // a tombstoneKind follows
-	ClosingTable   = fsm.NewTable("user.closing").Since(SinceAccountIDs) // those with Tombstone.KeepMessages
+	TombstoneTable = fsm.NewTable("user.tombstones", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs)  // a tombstoneKind follows
+	ClosingTable   = fsm.NewTable("user.closing", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // those with Tombstone.KeepMessages
 )
 
 // Tombstone marks a deleted user whose JID is not fenced yet, whose federated subscriptions are not cancelled, and whose
@@ -85,7 +85,7 @@ func Purging(r fsm.Reader, name string) bool {
 	return ok && tombstoneKind(v[8:]) != keepQueueTombstone
 }
 
-var federatedContacts = fsm.NewTable("user.federated-contacts").Since(SinceHandover) // JID with a tombstone, contact → empty
+var federatedContacts = fsm.NewTable("user.federated-contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover) // JID with a tombstone, contact → empty
 
 // AddFederatedContact records, until the tombstone is removed, that a remote server has a subscription with a deleted user.
 func AddFederatedContact(tx *fsm.Tx, name, contact string) {

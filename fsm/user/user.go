@@ -38,8 +38,8 @@ const (
 
 // Tables of this module.
 var (
-	Table      = fsm.NewTable("user.users")  // bare JID → user
-	countTable = fsm.NewTable("user.counts") // domain → number of users; the empty key holds the total
+	Table      = fsm.NewTable("user.users", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // bare JID → user
+	countTable = fsm.NewTable("user.counts", fsm.Impersonal)                             // domain → number of users; the empty key holds the total
 )
 
 var errDomainHasDeleted = fault.Declare("user.deleted-in-domain", fault.Conflict, "the domain has deleted users who can still be restored; erase them first with muster user purge")

@@ -33,7 +33,7 @@ func rowModule(table *fsm.Table, kinds ...log.Kind) fsm.Module {
 }
 
 var (
-	testUsers, testMessages = fsm.NewTable("users"), fsm.NewTable("messages")
+	testUsers, testMessages = fsm.NewTable("users", fsm.Impersonal), fsm.NewTable("messages", fsm.Impersonal)
 
 	testMachines = Machines{
 		Control: func(s fsm.Store) (*fsm.Machine, error) {

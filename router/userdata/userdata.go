@@ -9,9 +9,11 @@
 package userdata
 
 import (
+	"context"
 	"encoding/json"
 
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/migrate"
 	"muster/log"
@@ -21,23 +23,28 @@ import (
 // NS is the namespace of XEP-0227 export files. It is also the default namespace inside each account's element.
 const NS = "urn:xmpp:pie:0"
 
+// NSAccess is the namespace of the elements that answer a request for access.
+const NSAccess = "urn:muster:access:0"
+
 // PartBytes is the approximate size of one page of exported data, in bytes; see Kind.Pages.
 const PartBytes = 1 << 20
 
-// Declarer is implemented by features that store per-user data. A feature must implement it if it cleans up after
-// deleted users (its state module has a UserDeleted hook).
+// Declarer is implemented by features that store per-user data. A feature must implement it if one of its
+// tables is declared as fsm.Exported.
 type Declarer interface{ UserData() []Kind }
 
 // Kind describes how one type of user data, such as the roster, is exported, imported and moved to a peer cluster.
 type Kind struct {
-	Name  string // unique name of this type of data, used in export files and import reports
-	Stays string // if set, the reason why this data is neither exported nor moved; all other fields are then unset
+	Name string // unique name of this type of data, used in export files and import reports
 
 	// Export writes the user's data in its standard XML form, inside the <user/> element of an XEP-0227 export file.
 	Export func(r fsm.Reader, who jid.JID, b *stanza.Builder)
 	// Pages exports data of unbounded size, one page per call. It writes about PartBytes, starting at the given
 	// position, and returns the position of the next page, or 0 after the last.
 	Pages func(r fsm.Reader, who jid.JID, b *stanza.Builder, from int) (next int)
+	// Access writes about PartBytes of data that only answers a request for access, and is never imported. It starts
+	// after the given position, and returns the position of the next page, or "" after the last.
+	Access func(ctx context.Context, u *user.User, b *stanza.Builder, after string) (next string, err error)
 	// Import holds the function that imports each XML element. The keys have the form "namespace name".
 	Import map[string]func(im *Import, el *stanza.Element)
 	// Mirror lets a feature import data that is also published through PEP, such as a vCard. It is called for each
@@ -81,9 +88,6 @@ func JSON[T any](get func(r fsm.Reader, who jid.JID, m MapJID) (T, bool), put fu
 		},
 	}
 }
-
-// Stays declares that a feature's user data is neither exported nor moved to a peer cluster, for the given reason.
-func Stays(why string) []Kind { return []Kind{{Stays: why}} }
 
 func unmapped(text string) string { return text }
 

@@ -18,7 +18,7 @@ import (
 func (*Feature) UserData() []userdata.Kind {
 	type data struct{ Contacts []*state.Contact }
 	importers := map[string]func(*userdata.Import, *stanza.Element){migrate.NSAccount + " non-presence-contacts": importContacts}
-	return append(userdata.Stays("service profiles are defined per cluster"), userConfigData(), userdata.Kind{Name: "non-presence contacts", Import: importers, Value: userdata.JSON(
+	return []userdata.Kind{userConfigData(), {Name: "non-presence contacts", Import: importers, Value: userdata.JSON(
 		func(r fsm.Reader, who jid.JID, _ userdata.MapJID) (data, bool) {
 			all := state.Contacts(r, who.String())
 			return data{all}, len(all) > 0
@@ -28,7 +28,7 @@ func (*Feature) UserData() []userdata.Kind {
 				return nil
 			}
 			return []*log.Entry{state.ContactsEntry(&state.ContactChanges{User: who.String(), Add: in.Contacts})} // it refuses a nil contact, which has no ID
-		})})
+		})}}
 }
 
 func userConfigData() userdata.Kind {

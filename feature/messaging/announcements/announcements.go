@@ -18,7 +18,6 @@ import (
 	"muster/internal/fault"
 	"muster/router"
 	"muster/router/jobs"
-	"muster/router/userdata"
 )
 
 // Feature sends announcements.
@@ -40,11 +39,6 @@ func (*Feature) Name() string { return "announcements" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
-
-// UserData implements userdata.Declarer.
-func (*Feature) UserData() []userdata.Kind {
-	return userdata.Stays("announcements are sent per cluster")
-}
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

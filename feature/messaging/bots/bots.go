@@ -23,7 +23,6 @@ import (
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
-	"muster/router/userdata"
 )
 
 var (
@@ -60,11 +59,6 @@ func (*Feature) Name() string { return "bots" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module(roomstate.Ownership) }
-
-// UserData implements userdata.Declarer.
-func (*Feature) UserData() []userdata.Kind {
-	return userdata.Stays("bot tokens and webhook URLs apply to this cluster only")
-}
 
 // Privileged implements operation.Grantor. Only administrators manage a bot, because a new password would end its
 // webhooks for good and allow a login under its name.

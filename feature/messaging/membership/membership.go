@@ -32,7 +32,6 @@ import (
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/stanza"
-	"muster/router/userdata"
 )
 
 var bookmarkMembers = config.Bool("rooms.member_bookmarks", true, config.Cluster,
@@ -88,11 +87,6 @@ func (*Feature) Name() string { return "membership" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
-
-// UserData implements userdata.Declarer.
-func (*Feature) UserData() []userdata.Kind {
-	return userdata.Stays("memberships belong to the rooms; bookmarks are PEP data")
-}
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

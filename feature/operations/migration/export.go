@@ -51,7 +51,7 @@ func (f *Feature) part(ctx context.Context, u *user.User, after string, move boo
 		}
 		return &Part{XML: string(b.Bytes()), Next: next}, nil
 	case at < 0 || err != nil || from < 0:
-		return nil, fault.New(fault.BadRequest, "user.export", after, "invalid paging position in the user export; start the export again")
+		return nil, errPosition(after)
 	default:
 		if next := paged[at].Pages(r, who, b, from); next > 0 {
 			return &Part{XML: string(b.Bytes()), Next: name + ":" + strconv.Itoa(next)}, nil
@@ -64,6 +64,10 @@ func (f *Feature) part(ctx context.Context, u *user.User, after string, move boo
 		out.Next = "archive:"
 	}
 	return out, nil
+}
+
+func errPosition(after string) error {
+	return fault.New(fault.BadRequest, "user.export", after, "invalid paging position in the user export; start the export again")
 }
 
 const stampFormat = "2006-01-02T15:04:05.000000Z"

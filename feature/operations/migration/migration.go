@@ -54,11 +54,6 @@ func (f *Feature) UseData(features []router.Feature) {
 	}
 }
 
-// UserData implements userdata.Declarer.
-func (*Feature) UserData() []userdata.Kind {
-	return userdata.Stays("it records the imports into this cluster")
-}
-
 // UseExternal makes exports include the messages that have moved to x.
 func (f *Feature) UseExternal(x archive.External) *Feature {
 	f.external = x
@@ -110,6 +105,7 @@ type Place struct {
 	User   string `json:"user" label:"User" arg:"" account:"" also:"new" help:"JID of the user."`
 	After  string `json:"after" label:"Continuation token" help:"Continuation token returned with the previous part of the export. Empty: start from the beginning."`
 	NoWait bool   `json:"no_wait,omitempty" label:"Do not wait for replication" help:"Skip the check that this node's data is up to date, because the operation user.export-check has already made it."`
+	Access bool   `json:"access,omitempty" label:"Answer a request for access" help:"Add the user's room messages, conversations with duties and other stored data, and omit the credentials."`
 
 	Number int    `json:"number,omitempty" label:"Position in an export of all users" help:"Position of this user, from 1, in an export of all users, which gets one audit entry. 0: only this user is exported."`
 	Prefix string `json:"prefix,omitempty" label:"JID prefix" help:"JID prefix to which that export of all users is limited. Empty: no limit."`
@@ -118,6 +114,8 @@ type Place struct {
 // AuditSubject implements operation.Paged.
 func (p *Place) AuditSubject() string {
 	switch {
+	case p.Access:
+		return p.User + " access=true"
 	case p.Number <= 0 || !strings.HasPrefix(p.User, p.Prefix):
 		return p.User
 	case p.Prefix == "":
@@ -142,11 +140,21 @@ func (f *Feature) export(ctx context.Context, in *Place) (*Part, error) {
 	if !ok || u.Duty {
 		return nil, fault.New(fault.NotFound, "user.export", in.User, "there is no user "+in.User)
 	}
-	part, err := f.part(ctx, &u, in.After, false)
-	if err == nil {
-		part.Stale = stale
+	if position, ok := strings.CutPrefix(in.After, accessPosition); ok && in.Access {
+		return f.accessPart(ctx, &u, position)
 	}
-	return part, err
+	if in.Access {
+		u.SHA256, u.SHA1 = user.Verifier{}, user.Verifier{}
+	}
+	part, err := f.part(ctx, &u, in.After, false)
+	if err != nil {
+		return nil, err
+	}
+	part.Stale = stale
+	if in.Access && part.Next == "" {
+		part.Next = accessPosition
+	}
+	return part, nil
 }
 
 // Piece is a part of an account that comes from elsewhere.

@@ -125,6 +125,16 @@ func FormerNames(control fsm.Reader, u user.User) (all []Party) {
 	}
 }
 
+// JIDsOf returns the present JID of an account and its FormerNames, sorted.
+func JIDsOf(control fsm.Reader, u user.User) []string {
+	all := []string{u.Name}
+	for _, former := range FormerNames(control, u) {
+		all = append(all, former.JID)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
 // eachRename calls fn for each rename from j.
 func eachRename(control fsm.Reader, j string, fn func(to string, at time.Time)) {
 	for _, link := range fsm.Keys(control, formerNames, fsm.Prefix("", j)) {

@@ -54,23 +54,23 @@ var (
 
 // Tables of the message log.
 var (
-	Records = fsm.NewTable("compliance.records").Since(Since) // number → Record
-	index   = fsm.NewTable("compliance.index").Since(Since)   // bare JID, file ID or "", position → empty
-	once    = fsm.NewTable("compliance.once").Since(Since)    // Record.once → number
-	Cursors = fsm.NewTable("compliance.cursor").Since(Since)  // the Cursor and the Journal
+	Records = fsm.NewTable("compliance.records", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // number → Record
+	index   = fsm.NewTable("compliance.index", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)       // bare JID, file ID or "", position → empty
+	once    = fsm.NewTable("compliance.once", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)        // Record.once → number
+	Cursors = fsm.NewTable("compliance.cursor", fsm.Impersonal).Since(Since)                                // the Cursor and the Journal
 )
 
 // Tables of the control log. They outlive the users that they name.
 var (
-	HoldTable   = fsm.NewTable("compliance.holds").Since(Since)   // name → Hold
-	RuleTable   = fsm.NewTable("compliance.rules").Since(Since)   // scope, name → Rule
-	members     = fsm.NewTable("compliance.members").Since(Since) // group ID, bare JID → the times of a Member
-	formerNames = fsm.NewTable("compliance.renames").Since(Since) // new JID, time → old JID; and "", old JID, new JID → empty
-	exports     = fsm.NewTable("compliance.exports").Since(Since) // ID → Export
+	HoldTable   = fsm.NewTable("compliance.holds", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since)   // name → Hold
+	RuleTable   = fsm.NewTable("compliance.rules", fsm.Impersonal).Since(Since)                                 // scope, name → Rule
+	members     = fsm.NewTable("compliance.members", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // group ID, bare JID → the times of a Member
+	formerNames = fsm.NewTable("compliance.renames", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)   // new JID, time → old JID; and "", old JID, new JID → empty
+	exports     = fsm.NewTable("compliance.exports", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // ID → Export
 
-	LimitTable = fsm.NewTable("compliance.limits").Since(GuardSince)   // setting or rule → Limit; and servedPrefix, releasePrefix
-	released   = fsm.NewTable("compliance.released").Since(GuardSince) // name → Hold with the time of its release
-	facts      = fsm.NewTable("compliance.facts").Since(GuardSince)    // adoptionKey → Adoption; recordedKey → 1
+	LimitTable = fsm.NewTable("compliance.limits", fsm.Impersonal).Since(GuardSince)                                 // setting or rule → Limit; and servedPrefix, releasePrefix
+	released   = fsm.NewTable("compliance.released", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(GuardSince) // name → Hold with the time of its release
+	facts      = fsm.NewTable("compliance.facts", fsm.Impersonal).Since(GuardSince)                                  // adoptionKey → Adoption; recordedKey → 1
 )
 
 const moduleName = "feature/records/state"

@@ -25,10 +25,10 @@ const (
 )
 
 var (
-	profiles    = fsm.NewTable("jabber.profiles").Since(Since)    // name → Profile
-	assignments = fsm.NewTable("jabber.assignments").Since(Since) // user → profile name
-	contacts    = fsm.NewTable("jabber.contacts").Since(Since)    // user, ID → Contact
-	logouts     = fsm.NewTable("jabber.logouts").Since(Since)     // expiry, session ID → empty
+	profiles    = fsm.NewTable("jabber.profiles", fsm.Impersonal).Since(Since)                                   // name → Profile
+	assignments = fsm.NewTable("jabber.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil))).Since(Since) // user → profile name
+	contacts    = fsm.NewTable("jabber.contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(Since)      // user, ID → Contact
+	logouts     = fsm.NewTable("jabber.logouts", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)       // expiry, session ID → empty
 )
 
 // Module returns the module.

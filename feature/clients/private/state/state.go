@@ -26,8 +26,8 @@ const (
 
 // Tables of this module.
 var (
-	Elements   = fsm.NewTable("private.elements") // user, namespace, local name → element
-	countTable = fsm.NewTable("private.counts")   // user → number of elements
+	Elements   = fsm.NewTable("private.elements", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user, namespace, local name → element
+	countTable = fsm.NewTable("private.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))   // user → number of elements
 )
 
 // Module returns the module of private storage.

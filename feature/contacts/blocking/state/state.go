@@ -25,8 +25,8 @@ const maxChange = 10_000
 
 // Tables of this module.
 var (
-	Lists      = fsm.NewTable("blocking.lists")  // user, address → empty, or fromList
-	countTable = fsm.NewTable("blocking.counts") // user → number of addresses
+	Lists      = fsm.NewTable("blocking.lists", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))  // user, address → empty, or fromList
+	countTable = fsm.NewTable("blocking.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → number of addresses
 )
 
 // fromList marks a block that a privacy list wrote. It applies as an item of that list, whereas one of the blocking

@@ -24,7 +24,7 @@ const (
 )
 
 // Walls is the table of ethical walls.
-var Walls = fsm.NewTable("blocking.walls").Since(5) // name → wall
+var Walls = fsm.NewTable("blocking.walls", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(5) // name → wall
 
 // The kinds of parties.
 const (

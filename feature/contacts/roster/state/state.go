@@ -37,9 +37,9 @@ var (
 
 // Tables of this module.
 var (
-	Rosters      = fsm.NewTable("roster.items")   // user, contact → item
-	rosterTable  = fsm.NewTable("roster.rosters") // user → version and counters
-	removedTable = fsm.NewTable("roster.removed") // user, revision (eight bytes, big-endian) → contact
+	Rosters      = fsm.NewTable("roster.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))   // user, contact → item
+	rosterTable  = fsm.NewTable("roster.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → version and counters
+	removedTable = fsm.NewTable("roster.removed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user, revision (eight bytes, big-endian) → contact
 )
 
 // Module returns the module of rosters.

@@ -18,7 +18,7 @@ import (
 const MaxCard = 128 << 10
 
 // Cards is the table of vCards.
-var Cards = fsm.NewTable("vcard.cards") // user → vCard element
+var Cards = fsm.NewTable("vcard.cards", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user → vCard element
 
 // Module returns the module of vCards.
 func Module() fsm.Module {

@@ -29,7 +29,7 @@ const MaxDialogs = 8
 const MaxDialogBytes = 4 << 10
 
 // Dialogs holds the inbound subscriptions.
-var Dialogs = fsm.NewTable("sipfederation.dialogs").Since(5) // user, watcher, ID → Dialog
+var Dialogs = fsm.NewTable("sipfederation.dialogs", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(5) // user, watcher, ID → Dialog
 
 // Module returns the module.
 func Module() fsm.Module {

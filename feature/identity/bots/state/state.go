@@ -26,9 +26,9 @@ const Suffix = "-bot"
 
 // Tables of this module.
 var (
-	accounts    = fsm.NewTable("bots.accounts").Since(Since)    // bare JID → BotRow
-	Credentials = fsm.NewTable("bots.credentials").Since(Since) // ID → Credential
-	byJID       = fsm.NewTable("bots.jids").Since(Since)        // account or target, ID → empty
+	accounts    = fsm.NewTable("bots.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)  // bare JID → BotRow
+	Credentials = fsm.NewTable("bots.credentials", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since) // ID → Credential
+	byJID       = fsm.NewTable("bots.jids", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)        // account or target, ID → empty
 )
 
 // Ownership reports whether a persistent room exists, and whether a user is one of its owners.

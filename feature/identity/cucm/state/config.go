@@ -20,8 +20,8 @@ const SinceConfig log.ClusterVersion = 5
 const MaxConfig = 900 << 10
 
 var (
-	configs  = fsm.NewTable("sync.config").Since(SinceConfig)   // source and a zero byte → Config without profiles
-	profiles = fsm.NewTable("sync.profiles").Since(SinceConfig) // source, UUID → Profile
+	configs  = fsm.NewTable("sync.config", fsm.Impersonal).Since(SinceConfig)   // source and a zero byte → Config without profiles
+	profiles = fsm.NewTable("sync.profiles", fsm.Impersonal).Since(SinceConfig) // source, UUID → Profile
 )
 
 // The parts of CUCM's configuration; sync.proto describes them.

@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	people = fsm.NewTable("sync.people") // address → Person without its address
-	about  = fsm.NewTable("sync.about")  // "status" → Status, "confirmed" → Confirm; those of a further call manager end with its name
+	people = fsm.NewTable("sync.people", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(&syncpb.Person{}))) // address → Person without its address
+	about  = fsm.NewTable("sync.about", fsm.Naming(fsm.AfterPeriod, fsm.Internal))                   // "status" → Status, "confirmed" → Confirm; those of a further call manager end with its name
 )
 
 func statusKey(source string) []byte    { return aboutKey("status", source) }

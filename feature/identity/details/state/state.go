@@ -17,7 +17,7 @@ import (
 const MaxText = 256
 
 // Table has the details: user → Row.
-var Table = fsm.NewTable("details.details").Since(log.Departments)
+var Table = fsm.NewTable("details.details", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(log.Departments)
 
 // Module returns the module of users' details.
 func Module() fsm.Module {

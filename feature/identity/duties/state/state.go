@@ -29,8 +29,8 @@ const MaxDuties = 500
 
 // Tables of this module.
 var (
-	Duties = fsm.NewTable("duties.duties").Since(Since) // bare JID → Row
-	byID   = fsm.NewTable("duties.ids").Since(Since)    // ID → bare JID
+	Duties = fsm.NewTable("duties.duties", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID → Row
+	byID   = fsm.NewTable("duties.ids", fsm.Impersonal).Since(Since)                               // ID → bare JID
 )
 
 var (

@@ -21,9 +21,9 @@ const (
 
 // Tables of the roster view.
 var (
-	Rosters   = fsm.NewTable("directory.groups") // group ID → RosterRow
-	people    = fsm.NewTable("directory.people") // user → PersonRow
-	Revisions = fsm.NewTable("directory.head")   // headKey → Head; in a log record, its change precedes those of Rosters
+	Rosters   = fsm.NewTable("directory.groups", fsm.Impersonal)                              // group ID → RosterRow
+	people    = fsm.NewTable("directory.people", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → PersonRow
+	Revisions = fsm.NewTable("directory.head", fsm.Impersonal)                                // headKey → Head; in a log record, its change precedes those of Rosters
 )
 
 var headKey = []byte("last")

@@ -24,10 +24,10 @@ const MaxName = 1000
 
 // Tables of this module.
 var (
-	Groups      = fsm.NewTable("groups.groups").Since(Since)      // ID → GroupRow, which changes with each member
-	Members     = fsm.NewTable("groups.members").Since(Since)     // ID, bare JID → Member
-	memberships = fsm.NewTable("groups.memberships").Since(Since) // bare JID, ID → empty
-	Sources     = fsm.NewTable("groups.sources").Since(Since)     // source → why its synchronization fails
+	Groups      = fsm.NewTable("groups.groups", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(Since)      // ID → GroupRow, which changes with each member
+	Members     = fsm.NewTable("groups.members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)         // ID, bare JID → Member
+	memberships = fsm.NewTable("groups.memberships", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil))).Since(Since) // bare JID, ID → empty
+	Sources     = fsm.NewTable("groups.sources", fsm.Impersonal).Since(Since)                                    // source → why its synchronization fails
 )
 
 // Module returns the module of groups.

@@ -15,8 +15,8 @@ import (
 
 // Tables of wall groups below Since. They belong to the module of feature/contacts/blocking/state.
 var (
-	WallGroups  = fsm.NewTable("blocking.wall-groups").Since(5)  // name → empty
-	WallMembers = fsm.NewTable("blocking.wall-members").Since(5) // group, bare JID → empty
+	WallGroups  = fsm.NewTable("blocking.wall-groups", fsm.Impersonal).Since(5)                             // name → empty
+	WallMembers = fsm.NewTable("blocking.wall-members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(5) // group, bare JID → empty
 )
 
 func earlierGroup(r fsm.Reader, id string) (Group, bool) {

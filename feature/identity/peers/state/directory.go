@@ -28,10 +28,10 @@ const (
 
 var (
 	// UserTable maps a bucket and a JID to the IDs of the peers that list the JID, earliest first.
-	UserTable      = fsm.NewTable("peering.users").Since(Since)
-	bucketTable    = fsm.NewTable("peering.buckets").Since(Since)    // peer ID, bucket → digest
-	duplicateTable = fsm.NewTable("peering.duplicates").Since(Since) // JID → empty
-	countTable     = fsm.NewTable("peering.counts").Since(Since)     // peer ID → users; "" → duplicates
+	UserTable      = fsm.NewTable("peering.users", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
+	bucketTable    = fsm.NewTable("peering.buckets", fsm.Impersonal).Since(Since)                            // peer ID, bucket → digest
+	duplicateTable = fsm.NewTable("peering.duplicates", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since) // JID → empty
+	countTable     = fsm.NewTable("peering.counts", fsm.Impersonal).Since(Since)                             // peer ID → users; "" → duplicates
 )
 
 // Hash returns a JID's bucket and its term of that bucket's digest.

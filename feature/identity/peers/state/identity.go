@@ -15,9 +15,9 @@ import (
 const tagBits = 20
 
 var (
-	ownIdentities    = fsm.NewTable("peering.own-identities").Since(user.SinceHandover)   // local user → identity
-	listedIdentities = fsm.NewTable("peering.identities").Since(user.SinceHandover)       // peer ID, JID → identity
-	identityBuckets  = fsm.NewTable("peering.identity-buckets").Since(user.SinceHandover) // peer ID, bucket → digest
+	ownIdentities    = fsm.NewTable("peering.own-identities", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // local user → identity
+	listedIdentities = fsm.NewTable("peering.identities", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover)          // peer ID, JID → identity
+	identityBuckets  = fsm.NewTable("peering.identity-buckets", fsm.Impersonal).Since(user.SinceHandover)                            // peer ID, bucket → digest
 )
 
 func inexactIdentity(created time.Time) uint64 { return uint64(created.UnixMilli()) << tagBits }

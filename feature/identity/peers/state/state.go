@@ -41,9 +41,9 @@ const (
 
 // Tables of this module.
 var (
-	PeerTable       = fsm.NewTable("peering.peers").Since(Since)       // peer ID → Cluster
-	LocalTable      = fsm.NewTable("peering.local").Since(Since)       // one row: this cluster's name
-	invitationTable = fsm.NewTable("peering.invitations").Since(Since) // SHA-256 of the secret → InvitationRow
+	PeerTable       = fsm.NewTable("peering.peers", fsm.Impersonal).Since(Since)       // peer ID → Cluster
+	LocalTable      = fsm.NewTable("peering.local", fsm.Impersonal).Since(Since)       // one row: this cluster's name
+	invitationTable = fsm.NewTable("peering.invitations", fsm.Impersonal).Since(Since) // SHA-256 of the secret → InvitationRow
 )
 
 // Module returns the module of peering.

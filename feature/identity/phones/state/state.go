@@ -19,9 +19,9 @@ import (
 const MaxNumber = 32
 
 // Lines is the table of lines: user → number.
-var Lines = fsm.NewTable("phones.lines")
+var Lines = fsm.NewTable("phones.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil)))
 
-var owners = fsm.NewTable("phones.owners") // number → user
+var owners = fsm.NewTable("phones.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)) // number → user
 
 // Module returns the module of phones.
 func Module() fsm.Module {

@@ -26,8 +26,8 @@ const (
 )
 
 var (
-	roles = fsm.NewTable("roles.roles") // user → role
-	ended = fsm.NewTable("roles.ended") // when it would have ended, session → nothing
+	roles = fsm.NewTable("roles.roles", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil))) // user → role
+	ended = fsm.NewTable("roles.ended", fsm.Naming(fsm.AfterPeriod, fsm.Credential))   // when it would have ended, session → nothing
 )
 
 // Module returns the module of roles.

@@ -21,9 +21,9 @@ const Since log.ClusterVersion = 5
 
 // Tables of this module.
 var (
-	ProgressTable = fsm.NewTable("scheme.progress").Since(Since) // progressKey → Progress
-	planned       = fsm.NewTable("scheme.planned").Since(Since)  // old JID → new JID
-	skipped       = fsm.NewTable("scheme.skipped").Since(Since)  // old JID → Rename without from
+	ProgressTable = fsm.NewTable("scheme.progress", fsm.Impersonal).Since(Since)                             // progressKey → Progress
+	planned       = fsm.NewTable("scheme.planned", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // old JID → new JID
+	skipped       = fsm.NewTable("scheme.skipped", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // old JID → Rename without from
 
 	progressKey = []byte("latest")
 )

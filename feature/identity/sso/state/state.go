@@ -22,12 +22,12 @@ const Since log.ClusterVersion = 5
 const IssuerSetting = "sso.oidc_issuer"
 
 var (
-	configs  = fsm.NewTable("sso.config").Since(Since)   // configKey → ConfigRow
-	sessions = fsm.NewTable("sso.sessions").Since(Since) // user, NUL, ID → Session
-	subjects = fsm.NewTable("sso.subjects").Since(Since) // hash of the NameID, key in sessions → nothing
-	replays  = fsm.NewTable("sso.replays").Since(Since)  // hash of the user, hash of the assertion ID → expiry
-	expiries = fsm.NewTable("sso.expiries").Since(Since) // expiry, row type, key in sessions, replays or cutoffs → nothing
-	cutoffs  = fsm.NewTable("sso.cutoffs").Since(Since)  // user, or NUL and the hash of a deleted one → time of the last revocation
+	configs  = fsm.NewTable("sso.config", fsm.Impersonal).Since(Since)                                  // configKey → ConfigRow
+	sessions = fsm.NewTable("sso.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since) // user, NUL, ID → Session
+	subjects = fsm.NewTable("sso.subjects", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)   // hash of the NameID, key in sessions → nothing
+	replays  = fsm.NewTable("sso.replays", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)    // hash of the user, hash of the assertion ID → expiry
+	expiries = fsm.NewTable("sso.expiries", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)   // expiry, row type, key in sessions, replays or cutoffs → nothing
+	cutoffs  = fsm.NewTable("sso.cutoffs", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)      // user, or NUL and the hash of a deleted one → time of the last revocation
 
 	configKey = []byte("saml")
 )

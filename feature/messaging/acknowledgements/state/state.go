@@ -27,9 +27,9 @@ const (
 
 // Tables of this module.
 var (
-	Requests = fsm.NewTable("acknowledgements.requests").Since(log.Departments)            // room, request ID → RequestRow
-	readers  = fsm.NewTable("acknowledgements.readers").Since(log.Departments).Unwatched() // request ID, occupant ID → Reader
-	counts   = fsm.NewTable("acknowledgements.counts").Since(log.Departments).Unwatched()  // room → number of requests
+	Requests = fsm.NewTable("acknowledgements.requests", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments)            // room, request ID → RequestRow
+	readers  = fsm.NewTable("acknowledgements.readers", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments).Unwatched() // request ID, occupant ID → Reader
+	counts   = fsm.NewTable("acknowledgements.counts", fsm.Impersonal).Since(log.Departments).Unwatched()                             // room → number of requests
 )
 
 // Module returns the message log's module of acknowledgements.

@@ -24,11 +24,11 @@ const (
 )
 
 // Table holds the announcements by ID.
-var Table = fsm.NewTable("announcements.items").Since(7)
+var Table = fsm.NewTable("announcements.items", fsm.Impersonal).Since(7)
 
 var (
-	received = fsm.NewTable("announcements.received").Since(7) // user → ID
-	counters = fsm.NewTable("announcements.counters").Since(7) // ID → number of recipients; lastID → ID
+	received = fsm.NewTable("announcements.received", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(7) // user → ID
+	counters = fsm.NewTable("announcements.counters", fsm.Impersonal).Since(7)                              // ID → number of recipients; lastID → ID
 	lastID   = []byte("last")
 )
 

@@ -60,7 +60,7 @@ var (
 )
 
 // Table holds a row for each user who has chosen.
-var Table = fsm.NewTable("archive.prefs") // user → Prefs
+var Table = fsm.NewTable("archive.prefs", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user → Prefs
 
 // Module returns the module of archive preferences.
 func Module() fsm.Module {

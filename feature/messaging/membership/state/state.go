@@ -24,8 +24,8 @@ const MaxChanges = 250
 
 // Tables of this module.
 var (
-	Records = fsm.NewTable("membership.records").Since(Since) // room, user → Row
-	byUser  = fsm.NewTable("membership.users").Since(Since)   // user, room → empty
+	Records = fsm.NewTable("membership.records", fsm.ByKey(2, fsm.WithAccount, fsm.Shown(&membershippb.Row{}))).Since(Since) // room, user → Row
+	byUser  = fsm.NewTable("membership.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)                     // user, room → empty
 )
 
 var (

@@ -17,8 +17,8 @@ import (
 // the purges and renames that it must repeat are journaled.
 
 var (
-	boundary    = fsm.NewTable("message.boundary").Since(5) // one BoundaryRow, from the first MoveEntry on; and removedKey
-	edits       = fsm.NewTable("message.edits").Since(5)    // number → EditRow
+	boundary    = fsm.NewTable("message.boundary", fsm.Impersonal).Since(5)                         // one BoundaryRow, from the first MoveEntry on; and removedKey
+	edits       = fsm.NewTable("message.edits", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(5) // number → EditRow
 	boundaryKey = []byte("moved")
 )
 

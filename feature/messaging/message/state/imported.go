@@ -18,10 +18,10 @@ import (
 //
 // Each archive has messages of its own, with the ids that they had there: clients that know one go on behind it.
 var (
-	PastMessages = fsm.NewTable("message.past")       // owner, place → PastRow
-	pastWith     = fsm.NewTable("message.past-with")  // owner, other, place → empty
-	pastIDs      = fsm.NewTable("message.past-ids")   // owner, id → place
-	pastTimes    = fsm.NewTable("message.past-times") // place → owner
+	PastMessages = fsm.NewTable("message.past", fsm.Naming(fsm.WithMessage, fsm.Exported))       // owner, place → PastRow
+	pastWith     = fsm.NewTable("message.past-with", fsm.Naming(fsm.WithMessage, fsm.Internal))  // owner, other, place → empty
+	pastIDs      = fsm.NewTable("message.past-ids", fsm.Naming(fsm.WithMessage, fsm.Internal))   // owner, id → place
+	pastTimes    = fsm.NewTable("message.past-times", fsm.Naming(fsm.WithMessage, fsm.Internal)) // place → owner
 )
 
 // MaxPastID is how long the id of another server may be, in bytes.

@@ -18,7 +18,7 @@ import (
 // Numbers, times and archive IDs stay the same.
 
 var (
-	renames    = fsm.NewTable("message.renames").Since(user.SinceRename) // one RenameRow
+	renames    = fsm.NewTable("message.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceRename) // one RenameRow
 	renamesKey = []byte("last")
 )
 

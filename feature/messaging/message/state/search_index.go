@@ -23,7 +23,7 @@ const ImportedIndexDir = "search/imported"
 // imports maps a group of owners, and anyOwner, to the number of the last entry that gave an imported message a place.
 // A group is two bytes of a hash, so that the table is bounded and names no user.
 var (
-	imports  = fsm.NewTable("message.imports").Since(log.SearchIndex).Unwatched()
+	imports  = fsm.NewTable("message.imports", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
 	anyOwner = []byte("any")
 )
 

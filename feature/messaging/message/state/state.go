@@ -43,15 +43,15 @@ const TablePrefix = "message."
 
 // Tables of this module.
 var (
-	Messages   = fsm.NewTable("message.messages")             // number → MessageRow
-	archives   = fsm.NewTable("message.archives").Unwatched() // owner, number → direction, mark
-	withTable  = fsm.NewTable("message.with").Unwatched()     // owner, other, number → mark
-	origins    = fsm.NewTable("message.origins")              // hash of sender and Origin → number
-	inputs     = fsm.NewTable("message.inputs").Unwatched()   // session → progress
-	Sessions   = fsm.NewTable("message.sessions")             // session → Session
-	endedTable = fsm.NewTable("message.ended")                // number of the entry, place in it → session
-	refusals   = fsm.NewTable("message.refusals")             // session → Refusals
-	Queues     = fsm.NewTable("message.inboxes")              // owner → QueueRow
+	Messages   = fsm.NewTable("message.messages", fsm.Naming(fsm.WithMessage, fsm.Exported))             // number → MessageRow
+	archives   = fsm.NewTable("message.archives", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched() // owner, number → direction, mark
+	withTable  = fsm.NewTable("message.with", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched()     // owner, other, number → mark
+	origins    = fsm.NewTable("message.origins", fsm.Naming(fsm.WithMessage, fsm.Internal))              // hash of sender and Origin → number
+	inputs     = fsm.NewTable("message.inputs", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched()   // session → progress
+	Sessions   = fsm.NewTable("message.sessions", fsm.Naming(fsm.AfterPeriod, fsm.Credential))           // session → Session
+	endedTable = fsm.NewTable("message.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal))                // number of the entry, place in it → session
+	refusals   = fsm.NewTable("message.refusals", fsm.Naming(fsm.AfterPeriod, fsm.Internal))             // session → Refusals
+	Queues     = fsm.NewTable("message.inboxes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))            // owner → QueueRow
 )
 
 // Module returns the message log's module.

@@ -45,19 +45,19 @@ const (
 
 // Tables of this module.
 var (
-	Nodes     = fsm.NewTable("pubsub.nodes")     // user, node → configuration
-	Items     = fsm.NewTable("pubsub.items")     // user, node, item → payload
-	order     = fsm.NewTable("pubsub.order")     // user, node, number → item
-	Retracted = fsm.NewTable("pubsub.retracted") // user, node, log index, item → nothing: others are to be told; no item: all of them
-	People    = fsm.NewTable("pubsub.people")    // user, node, address → affiliation and subscriptions
-	guests    = fsm.NewTable("pubsub.guests")    // address, user, node → nothing
-	accounts  = fsm.NewTable("pubsub.accounts")  // user → counters
+	Nodes     = fsm.NewTable("pubsub.nodes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))     // user, node → configuration
+	Items     = fsm.NewTable("pubsub.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))     // user, node, item → payload
+	order     = fsm.NewTable("pubsub.order", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))     // user, node, number → item
+	Retracted = fsm.NewTable("pubsub.retracted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user, node, log index, item → nothing: others are to be told; no item: all of them
+	People    = fsm.NewTable("pubsub.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))    // user, node, address → affiliation and subscriptions
+	guests    = fsm.NewTable("pubsub.guests", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil)))  // address, user, node → nothing
+	accounts  = fsm.NewTable("pubsub.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))  // user → counters
 )
 
 // Tables that came with cluster version 4.
 var (
-	contributed = fsm.NewTable("pubsub.contributed") // author, user, node, item → bytes: items of others than the user
-	leases      = fsm.NewTable("pubsub.leases")      // end, address, user, node, resource → nothing: subscriptions that end by themselves
+	contributed = fsm.NewTable("pubsub.contributed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // author, user, node, item → bytes: items of others than the user
+	leases      = fsm.NewTable("pubsub.leases", fsm.Naming(fsm.WithAccount, fsm.Internal))        // end, address, user, node, resource → nothing: subscriptions that end by themselves
 )
 
 // Module returns the module of publish-subscribe.

@@ -21,7 +21,7 @@ const (
 )
 
 // Services is the table of services, for watching: user, service, node → Row.
-var Services = fsm.NewTable("push.services")
+var Services = fsm.NewTable("push.services", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))
 
 // Module returns the module of push notifications.
 func Module() fsm.Module {

@@ -22,8 +22,8 @@ const ByGroup = "@group"
 
 // Tables of the user groups of rooms.
 var (
-	MemberGroups = fsm.NewTable("rooms.groups").Since(groups.Since)      // room, group ID → see groupRow
-	byGroup      = fsm.NewTable("rooms.group-rooms").Since(groups.Since) // group ID, room → empty
+	MemberGroups = fsm.NewTable("rooms.groups", fsm.Impersonal).Since(groups.Since)      // room, group ID → see groupRow
+	byGroup      = fsm.NewTable("rooms.group-rooms", fsm.Impersonal).Since(groups.Since) // group ID, room → empty
 )
 
 func setGroups(tx *fsm.Tx, body *roomspb.Set) {

@@ -44,11 +44,11 @@ const PinsSince = 6
 
 // Tables of this module.
 var (
-	Rooms        = fsm.NewTable("rooms.rooms")        // room → RoomRow
-	Affiliations = fsm.NewTable("rooms.affiliations") // room, bare address or domain → Affiliation
-	byUser       = fsm.NewTable("rooms.users")        // bare address or domain, room → empty
-	nicks        = fsm.NewTable("rooms.nicks")        // room, nickname → bare address that it is reserved for
-	counts       = fsm.NewTable("rooms.counts")       // "persistent" → number of them
+	Rooms        = fsm.NewTable("rooms.rooms", fsm.Naming(fsm.WithAccount, fsm.Confidential))                           // room → RoomRow
+	Affiliations = fsm.NewTable("rooms.affiliations", fsm.ByKey(2, fsm.WithAccount, fsm.Shown(&roomspb.Affiliation{}))) // room, bare address or domain → Affiliation
+	byUser       = fsm.NewTable("rooms.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))                             // bare address or domain, room → empty
+	nicks        = fsm.NewTable("rooms.nicks", fsm.Naming(fsm.WithAccount, fsm.Internal))                               // room, nickname → bare address that it is reserved for
+	counts       = fsm.NewTable("rooms.counts", fsm.Impersonal)                                                         // "persistent" → number of them
 )
 
 const persistentCount = "persistent"

@@ -9,7 +9,8 @@ type userLinks struct {
 }
 
 func newUserLinks(name string) userLinks {
-	return userLinks{fsm.NewTable(name).Since(GroupChatsSince), fsm.NewTable(name + "-by-user").Since(GroupChatsSince)}
+	links := fsm.NewTable(name, fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(GroupChatsSince)
+	return userLinks{links, fsm.NewTable(name+"-by-user", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(GroupChatsSince)}
 }
 
 func (l userLinks) get(r fsm.Reader, key []byte) (user string, ok bool) {

@@ -24,8 +24,8 @@ const Since log.ClusterVersion = 7
 const maxRow = 16 << 10 // bytes: a setting's value and some short fields
 
 var (
-	attachments = fsm.NewTable("backups.attachments").Since(Since) // node → Attachment
-	progress    = fsm.NewTable("backups.progress").Since(Since)    // repository ID → Progress
+	attachments = fsm.NewTable("backups.attachments", fsm.Impersonal).Since(Since) // node → Attachment
+	progress    = fsm.NewTable("backups.progress", fsm.Impersonal).Since(Since)    // repository ID → Progress
 )
 
 var (

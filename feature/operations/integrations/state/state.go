@@ -19,7 +19,7 @@ import (
 // maxRecord bounds a record, in bytes: a reason of outside.MaxReason, a host name and some short fields.
 const maxRecord = 2048
 
-var suspensions = fsm.NewTable("integrations.suspensions").Since(5) // system → Suspension
+var suspensions = fsm.NewTable("integrations.suspensions", fsm.Impersonal).Since(5) // system → Suspension
 
 // Module returns the module of suspensions.
 func Module() fsm.Module {

@@ -25,8 +25,8 @@ const Since = 5
 const MaxItems = 100_000
 
 var (
-	imported = fsm.NewTable("transfer.imported").Since(Since) // user → RecordRow
-	vacated  = fsm.NewTable("transfer.vacated").Since(Since)  // hash of a JID → empty
+	imported = fsm.NewTable("transfer.imported", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // user → RecordRow
+	vacated  = fsm.NewTable("transfer.vacated", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)   // hash of a JID → empty
 )
 
 // Module returns the module of import records.

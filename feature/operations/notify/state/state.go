@@ -23,9 +23,9 @@ const (
 )
 
 var (
-	open    = fsm.NewTable("notify.open")    // name → Open
-	events  = fsm.NewTable("notify.events")  // number → Event
-	cursors = fsm.NewTable("notify.cursors") // channel → Cursor
+	open    = fsm.NewTable("notify.open", fsm.Naming(fsm.AfterPeriod, fsm.Internal))   // name → Open
+	events  = fsm.NewTable("notify.events", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // number → Event
+	cursors = fsm.NewTable("notify.cursors", fsm.Impersonal)                           // channel → Cursor
 )
 
 // Module returns the module of notifications.

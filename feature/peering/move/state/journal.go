@@ -17,10 +17,10 @@ import (
 
 // The journal lists renames and deletions. A row's position is its time in Unix nanoseconds, so that positions keep rising after a restore from backup.
 var (
-	JournalTable = fsm.NewTable("move.renames").Since(peering.Since)           // position → Rename
-	successors   = fsm.NewTable("move.successors").Since(peering.Since)        // old JID → position of its latest rename
-	releases     = fsm.NewTable("move.releases").Since(user.SinceHandover)     // old JID → position of its latest rename or deletion
-	acquisitions = fsm.NewTable("move.acquisitions").Since(user.SinceHandover) // new JID → position of the latest rename to it
+	JournalTable = fsm.NewTable("move.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)           // position → Rename
+	successors   = fsm.NewTable("move.successors", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)        // old JID → position of its latest rename
+	releases     = fsm.NewTable("move.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover)     // old JID → position of its latest rename or deletion
+	acquisitions = fsm.NewTable("move.acquisitions", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // new JID → position of the latest rename to it
 )
 
 // maxSuccessors is how many consecutive renames of one user Successors follows.

@@ -30,9 +30,9 @@ const (
 
 // Tables of this module.
 var (
-	ActiveTable = fsm.NewTable("move.active").Since(peering.Since)   // user → Move
-	finished    = fsm.NewTable("move.finished").Since(peering.Since) // user → the latest finished Move
-	rosters     = fsm.NewTable("move.rosters").Since(peering.Since)  // user → the roster snapshot that an incoming move applied last
+	ActiveTable = fsm.NewTable("move.active", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since)  // user → Move
+	finished    = fsm.NewTable("move.finished", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(peering.Since) // user → the latest finished Move
+	rosters     = fsm.NewTable("move.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since) // user → the roster snapshot that an incoming move applied last
 )
 
 // Module returns the module of moves and renames.

@@ -20,7 +20,7 @@ import (
 const MaxMailbox = 320
 
 // Table has what is kept of users; who has nothing unusual is not in it.
-var Table = fsm.NewTable("calendar.people")
+var Table = fsm.NewTable("calendar.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
 
 // Person is what is kept of a user.
 type Person struct {

@@ -28,10 +28,10 @@ const (
 
 // Tables of this module.
 var (
-	applications      = fsm.NewTable("pws.applications").Since(Since)  // name → Application
-	SessionTable      = fsm.NewTable("pws.sessions").Since(Since)      // user or "", application → Session
-	EndpointTable     = fsm.NewTable("pws.endpoints").Since(Since)     // ID → Endpoint
-	SubscriptionTable = fsm.NewTable("pws.subscriptions").Since(Since) // user, application, ID → Subscription
+	applications      = fsm.NewTable("pws.applications", fsm.Impersonal).Since(Since)                                 // name → Application
+	SessionTable      = fsm.NewTable("pws.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)      // user or "", application → Session
+	EndpointTable     = fsm.NewTable("pws.endpoints", fsm.Impersonal).Since(Since)                                    // ID → Endpoint
+	SubscriptionTable = fsm.NewTable("pws.subscriptions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since) // user, application, ID → Subscription
 )
 
 // The rows; pws.proto describes them.

@@ -25,7 +25,7 @@ const (
 	maxID       = 200  // bytes of a reason, and of a message's id
 )
 
-var reports = fsm.NewTable("reports.reports") // reporter, reported → Row
+var reports = fsm.NewTable("reports.reports", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(&reportspb.Row{}))) // reporter, reported → Row
 
 // Module returns the module of reports.
 func Module() fsm.Module {

@@ -18,8 +18,8 @@ const maxNumber = 32
 
 // The tables, keyed by user and line.
 var (
-	Forwarding   = fsm.NewTable("callcontrol.forwarding").Since(5) // → destination number
-	DoNotDisturb = fsm.NewTable("callcontrol.dnd").Since(5)        // → "on"
+	Forwarding   = fsm.NewTable("callcontrol.forwarding", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5) // → destination number
+	DoNotDisturb = fsm.NewTable("callcontrol.dnd", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5)        // → "on"
 )
 
 // Module returns the module of call control.

@@ -38,9 +38,9 @@ type (
 
 // The tables.
 var (
-	Calls  = fsm.NewTable("calls.calls").Since(Since)   // both bare JIDs in sorted order, session ID → Call
-	byUser = fsm.NewTable("calls.by-user").Since(Since) // bare JID or quota, key in Calls → empty
-	Ended  = fsm.NewTable("calls.ended").Since(Since)   // number → Call that is not recorded yet
+	Calls  = fsm.NewTable("calls.calls", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)   // both bare JIDs in sorted order, session ID → Call
+	byUser = fsm.NewTable("calls.by-user", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID or quota, key in Calls → empty
+	Ended  = fsm.NewTable("calls.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)   // number → Call that is not recorded yet
 )
 
 // Module returns the module of the message log.
