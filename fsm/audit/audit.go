@@ -5,7 +5,7 @@
 //
 // Invariants: audit entries are only appended, in log order; the oldest are deleted when there are more than
 // audit.max_notes, but a refusal deletes only refusals, and security entries stay for audit.security_retention; no entry
-// contains a password.
+// contains a password; an entry changes only to lose the personal values of an erased account.
 package audit
 
 import (
@@ -82,6 +82,10 @@ func truncateTo(s string, limit int) string {
 }
 
 func add(tx *fsm.Tx, e *log.Entry, body *auditpb.Note) error {
+	if len(body.Erase) > 0 && tx.Version() >= log.OwnedContent {
+		erase(tx, body.Erase)
+		return nil
+	}
 	if body.Id != "" && tx.Version() >= log.AtomicAudit {
 		advance(tx, e, body)
 		return nil

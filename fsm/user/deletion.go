@@ -135,6 +135,8 @@ func (h Hooks) remove(tx *fsm.Tx, e *log.Entry, body *userpb.Delete) error {
 		if err := h.retain(tx, name, row, time.Duration(body.Retention)); err != nil {
 			return err
 		}
+	} else {
+		noteErased(tx, Alias(name, ID(row.Id)))
 	}
 	if err := run(tx, name, h.deletion(kind)); err != nil {
 		return err
@@ -207,9 +209,14 @@ func (h Hooks) restore(tx *fsm.Tx, body *userpb.Rename) error {
 
 func (h Hooks) purge(tx *fsm.Tx, d Deleted, kind tombstoneKind) error {
 	tx.Delete(DeletedTable, []byte(d.Alias))
-	dropKept(tx, d.Alias)
+	noteErased(tx, d.Alias)
 	putTombstone(tx, d.MessageName(tx), kind)
-	return run(tx, d.Alias, h.deletion(kind))
+	if err := run(tx, d.Alias, h.deletion(kind)); err != nil {
+		return err
+	}
+
+	dropKept(tx, d.Alias) // last, because it tells the hooks what belonged to the account
+	return nil
 }
 
 // deletion returns the hooks that erase an account's rows.

@@ -51,7 +51,7 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, TombstoneTable, ClosingTable, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, messageNames, DeletedTable, kept, dutyJIDs},
+		Tables: []*fsm.Table{Table, countTable, TombstoneTable, ClosingTable, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, messageNames, DeletedTable, ErasedTable, kept, dutyJIDs},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:        fsm.Handle(h.create),
 			log.UserAdmit:         fsm.Handle(h.admit),

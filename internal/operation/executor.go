@@ -64,7 +64,7 @@ type (
 	Restricted interface{ RequiredRole() Role }
 	// Auditable is an input that decides whether this call is treated as Sensitive.
 	Auditable interface{ Audited() bool }
-	// Described is an input that provides its own audit subject, which must not contain secrets.
+	// Described is an input that provides its own audit subject, which must not contain secrets or personal values.
 	Described interface{ AuditSubject() string }
 	// Bulk is a Described input whose subject can list any number of targets.
 	Bulk interface{ ListsTargets() bool }
@@ -143,6 +143,7 @@ func (x *Executor) Do(ctx context.Context, o Operation, in any) (any, error) {
 		detail, outcome = b.AuditOutcome()
 		subject += detail
 	}
+	outcome = o.withoutPersonal(in, outcome)
 	if staged && o.Changes {
 		action.Subject, action.Form = subject, Attached
 		tx.staged = append(tx.staged, stagedAction{action, outcome})

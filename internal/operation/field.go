@@ -21,6 +21,7 @@ import (
 //	required:""      it is a required flag
 //	enum:"a,b"       its values
 //	secret:""        it is prompted for, and never shown or audited
+//	audited:""       it is a text that is audited although the operation takes a user (see personal.go)
 //	account:""       it names a user by short name, JID or email address; an unknown one is refused (see names.go)
 //	room:""          it names a MUC room, likewise
 //	also:"a,b"       what else such a field takes: room, former, federated, domain, unknown or new

@@ -147,7 +147,7 @@ func (o Operation) isBulk(in any) bool {
 // maxNamed is how many values of a list the audit entry of a read names; of a longer one it has their number.
 const maxNamed = 10
 
-// Subject says in a line what an input is about, without secrets: for the audit log.
+// Subject says in a line what an input is about, without secrets and personal values: for the audit log.
 func (o Operation) Subject(in any) string {
 	if d, ok := in.(Described); ok {
 		return d.AuditSubject()
@@ -157,7 +157,7 @@ func (o Operation) Subject(in any) string {
 		value := f.Of(in)
 		switch {
 		case value.IsZero():
-		case f.Secret:
+		case f.Secret, o.TakesUser() && isPersonal(f.declared):
 			parts = append(parts, f.Name+"=…")
 		case f.Type == "list" && value.Len() > maxNamed && !o.Changes:
 			parts = append(parts, fmt.Sprintf("%d %s", value.Len(), f.Name))

@@ -62,10 +62,10 @@ func changes(c *UserChange) string {
 		}
 	}
 	if c.DisplayName != nil {
-		parts = append(parts, "name "+*c.DisplayName)
+		parts = append(parts, "name=…")
 	}
 	if c.Email != nil {
-		parts = append(parts, "e-mail "+*c.Email)
+		parts = append(parts, "e-mail=…")
 	}
 	if c.Password != nil {
 		parts = append(parts, "new password")

@@ -199,7 +199,7 @@ func (f *Feature) listProfiles(context.Context, *operation.None) (*ProfileList, 
 
 // Assignment is the input of profile.assign.
 type Assignment struct {
-	Profile string   `json:"profile" label:"Service profile" arg:"" help:"Name of the service profile."`
+	Profile string   `json:"profile" label:"Service profile" arg:"" audited:"" help:"Name of the service profile."`
 	Users   []string `json:"users" label:"Users" arg:"" account:"any" help:"JIDs of the users."`
 }
 

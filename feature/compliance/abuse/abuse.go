@@ -53,7 +53,7 @@ func (f *Feature) Operations() []operation.Operation {
 // Filter says which reports.
 type Filter struct {
 	About  string `json:"about" label:"Reported user or domain" account:"any" also:"former,federated,domain,room" help:"Only reports about this user or domain."`
-	Search string `json:"search" label:"Search text" help:"List only reports whose JIDs, reason or text contain these words."`
+	Search string `json:"search" label:"Search text" audited:"" help:"List only reports whose JIDs, reason or text contain these words."`
 }
 
 // Reports are the reports.
@@ -116,7 +116,7 @@ func (f *Feature) said(r state.Report) []string {
 // Closed names a report.
 type Closed struct {
 	By       string `json:"by" label:"Reporting user" arg:"" account:"any" also:"unknown" help:"JID of the reporting user."`
-	Reported string `json:"reported" label:"Reported JID" arg:"" help:"Reported JID."`
+	Reported string `json:"reported" label:"Reported JID" arg:"" audited:"" help:"Reported JID."`
 }
 
 func (f *Feature) close(ctx context.Context, in *Closed) (*Closed, error) {

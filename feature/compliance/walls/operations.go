@@ -74,7 +74,7 @@ type GroupName struct {
 
 // Membership is a change of a wall group, and the output of wall.members.
 type Membership struct {
-	Group string   `json:"group" label:"Group" arg:"" help:"Name of the ethical wall group."`
+	Group string   `json:"group" label:"Group" arg:"" audited:"" help:"Name of the ethical wall group."`
 	Users []string `json:"users" label:"Users" arg:"" account:"any" also:"unknown,federated" help:"JIDs of local or federated users."`
 }
 

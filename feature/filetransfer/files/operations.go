@@ -183,7 +183,7 @@ func (f *Feature) opShow(_ context.Context, in *Which) (*Shown, error) {
 
 // Doomed says what is to be deleted.
 type Doomed struct {
-	Files []string `json:"files" label:"File IDs or URLs" arg:"" optional:"" help:"File IDs or download URLs."`
+	Files []string `json:"files" label:"File IDs or URLs" arg:"" optional:"" audited:"" help:"File IDs or download URLs."`
 	User  string   `json:"user" label:"User" account:"any" also:"former" help:"Delete all files of this user."`
 }
 

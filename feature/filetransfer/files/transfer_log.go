@@ -278,9 +278,9 @@ func (f *Feature) forget(ctx context.Context) error {
 // LogQuery says which part of the trail is wanted.
 type LogQuery struct {
 	User   string `json:"user" label:"User" arg:"" optional:"" account:"any" also:"former,federated,room" help:"JID of a sender or recipient. Omit it to show all users."`
-	File   string `json:"file" label:"File ID or URL" help:"Show only the file with this ID or download URL."`
+	File   string `json:"file" label:"File ID or URL" audited:"" help:"Show only the file with this ID or download URL."`
 	Days   int    `json:"days" label:"Number of days" help:"Number of recent days to show. 0: the whole log."`
-	Search string `json:"search" label:"Search text" help:"Show only events whose users, file name or IP address contain these words."`
+	Search string `json:"search" label:"Search text" audited:"" help:"Show only events whose users, file name or IP address contain these words."`
 }
 
 // LogLines are what happened, the latest first.

@@ -40,14 +40,14 @@ type GroupName struct {
 
 // NewMembers is the input of roster.group-add.
 type NewMembers struct {
-	Group   string   `json:"group" label:"Group" arg:"" help:"Name of the shared roster group."`
+	Group   string   `json:"group" label:"Group" arg:"" audited:"" help:"Name of the shared roster group."`
 	Users   []string `json:"users" label:"Users" arg:"" account:"" also:"unknown" help:"JIDs of the users."`
 	Replace bool     `json:"replace" label:"Remove all other members" help:"Replace the group's members with the listed users."`
 }
 
 // GroupMembers is the input of roster.group-remove.
 type GroupMembers struct {
-	Group string   `json:"group" label:"Group" arg:"" help:"Name of the shared roster group."`
+	Group string   `json:"group" label:"Group" arg:"" audited:"" help:"Name of the shared roster group."`
 	Users []string `json:"users" label:"Users" arg:"" account:"" also:"unknown" help:"JIDs of the users."`
 }
 

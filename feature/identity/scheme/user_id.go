@@ -13,7 +13,7 @@ import (
 // Binding is the input and result of scheme.bind.
 type Binding struct {
 	User   string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
-	UserID string `json:"user_id" label:"User ID" arg:"" help:"User ID that single sign-on and Jabber present, without a domain."`
+	UserID string `json:"user_id" label:"User ID" arg:"" audited:"" help:"User ID that single sign-on and Jabber present, without a domain."`
 }
 
 func (f *Feature) bind(ctx context.Context, in *Binding) (*Binding, error) {

@@ -53,7 +53,7 @@ type Done struct {
 // NewBot is the input of bot.create.
 type NewBot struct {
 	Bot  string `json:"bot" label:"Bot" arg:"" account:"" also:"new" help:"JID of the bot. Its user name ends in -bot, as in alerts-bot@example.com."`
-	Name string `json:"name" label:"Name" help:"Display name (default: the user name)."`
+	Name string `json:"name" label:"Name" audited:"" help:"Display name (default: the user name)."`
 }
 
 func (f *Feature) createBot(ctx context.Context, in *NewBot) (*Done, error) {
@@ -149,7 +149,7 @@ func (f *Feature) sendAsBot(ctx context.Context, in *Send) (*botapi.Receipt, err
 
 // NewWebhook is the input of webhook.create.
 type NewWebhook struct {
-	Name string `json:"name" label:"Name" arg:"" help:"Name of the webhook, shown as the sender in a room."`
+	Name string `json:"name" label:"Name" arg:"" audited:"" help:"Name of the webhook, shown as the sender in a room."`
 	To   string `json:"to" label:"Room or user" required:"" account:"any" also:"room" help:"JID of a persistent room or a user of this cluster."`
 	Bot  string `json:"bot" label:"Bot" required:"" account:"" help:"JID of the bot account as which the webhook posts."`
 }

@@ -60,24 +60,24 @@ type Named struct {
 // NewDuty is the input of duty.create.
 type NewDuty struct {
 	Duty       string `json:"duty" label:"Duty" arg:"" account:"any" also:"new" help:"JID of the duty, such as servicedesk@example.com. No user can ever have it."`
-	Name       string `json:"name" label:"Name" required:"" help:"Name under which users find the duty."`
+	Name       string `json:"name" label:"Name" required:"" audited:"" help:"Name under which users find the duty."`
 	Group      string `json:"group" label:"Group" required:"" group:"" help:"Name or ID of the user group whose members may hold the duty."`
-	AnswerTime string `json:"answer_time" label:"Answer time" help:"Time after which an unanswered question alerts the whole group (default: 5m)."`
+	AnswerTime string `json:"answer_time" label:"Answer time" audited:"" help:"Time after which an unanswered question alerts the whole group (default: 5m)."`
 }
 
 // Edit is the input of duty.set.
 type Edit struct {
 	Duty       string `json:"duty" label:"Duty" arg:"" account:"any" help:"JID of the duty."`
-	Name       string `json:"name" label:"Name" help:"Name under which users find the duty."`
+	Name       string `json:"name" label:"Name" audited:"" help:"Name under which users find the duty."`
 	Group      string `json:"group" label:"Group" group:"" help:"Name or ID of the user group whose members may hold the duty."`
-	AnswerTime string `json:"answer_time" label:"Answer time" help:"Time after which an unanswered question alerts the whole group."`
+	AnswerTime string `json:"answer_time" label:"Answer time" audited:"" help:"Time after which an unanswered question alerts the whole group."`
 }
 
 // Takeover is the input of duty.take.
 type Takeover struct {
 	Duty  string   `json:"duty" label:"Duty" arg:"" account:"any" help:"JID of the duty."`
 	Users []string `json:"users" label:"Users" arg:"" account:"any" help:"Members who hold the duty from now on."`
-	Until string   `json:"until" label:"Until" help:"End of the shift: 18:00 or 2027-01-18 18:00 in the node's time zone, an RFC 3339 time, or a duration such as 8h (default: none)."`
+	Until string   `json:"until" label:"Until" audited:"" help:"End of the shift: 18:00 or 2027-01-18 18:00 in the node's time zone, an RFC 3339 time, or a duration such as 8h (default: none)."`
 	Join  bool     `json:"join" label:"Keep the present holders" help:"Add the users to the present holders instead of replacing them."`
 }
 
@@ -86,7 +86,7 @@ type Handover struct {
 	Duty  string `json:"duty" label:"Duty" arg:"" account:"any" help:"JID of the duty."`
 	From  string `json:"from" label:"Present holder" arg:"" account:"any" help:"Holder who goes off duty."`
 	To    string `json:"to" label:"Next holder" arg:"" account:"any" help:"Member who takes that holder's place."`
-	Until string `json:"until" label:"Until" help:"End of the shift: 18:00 or 2027-01-18 18:00 in the node's time zone, an RFC 3339 time, or a duration such as 8h (default: none)."`
+	Until string `json:"until" label:"Until" audited:"" help:"End of the shift: 18:00 or 2027-01-18 18:00 in the node's time zone, an RFC 3339 time, or a duration such as 8h (default: none)."`
 }
 
 // Release is the input of duty.release.

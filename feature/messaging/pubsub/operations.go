@@ -28,7 +28,7 @@ type Owner struct {
 // NodeName names a user's node.
 type NodeName struct {
 	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
-	Node string `json:"node" label:"Pubsub or PEP node" arg:"" help:"Name of the PEP node, as shown by muster pubsub list."`
+	Node string `json:"node" label:"Pubsub or PEP node" arg:"" audited:"" help:"Name of the PEP node, as shown by muster pubsub list."`
 }
 
 // NodeList is what a user's clients keep.

@@ -168,8 +168,8 @@ var (
 
 // ServiceAffiliation is the input of pubsub.service-affiliation.
 type ServiceAffiliation struct {
-	Service     string `json:"service" label:"Pubsub service JID" arg:"" help:"Domain of the service, such as pubsub.example.com."`
-	Node        string `json:"node" label:"Node" arg:"" help:"Name of the node, as shown by muster pubsub service-list."`
+	Service     string `json:"service" label:"Pubsub service JID" arg:"" audited:"" help:"Domain of the service, such as pubsub.example.com."`
+	Node        string `json:"node" label:"Node" arg:"" audited:"" help:"Name of the node, as shown by muster pubsub service-list."`
 	JID         string `json:"jid" label:"JID" arg:"" account:"any" also:"former,federated,domain" help:"Bare JID of a local user, a federated user or a component. To ban all users of a remote domain, give the domain and the affiliation outcast."`
 	Affiliation string `json:"affiliation" label:"Affiliation" arg:"" enum:"owner,publisher,member,outcast,none" help:"New affiliation."`
 }

@@ -19,9 +19,9 @@ import (
 // Its users come from CUCM or LDAP, so it never creates an account.
 type CiscoPiece struct {
 	Messages string `json:"messages" label:"Messages" secret:"" help:"Archived messages as CSV without a header: time (RFC 3339), direction (I or O), sender, recipient, nickname (room messages only), stanza, body and, optionally, the source of a transferred file."`
-	History  string `json:"history" label:"Destination of one-to-one messages" help:"archives or empty: the users' message archives. record: only the compliance record."`
+	History  string `json:"history" label:"Destination of one-to-one messages" audited:"" help:"archives or empty: the users' message archives. record: only the compliance record."`
 	Contacts string `json:"contacts" label:"Roster items" secret:"" help:"Imported roster items to remember, so that a later import does not create them again: a user's and a contact's JID per line. The result lists the lines that were remembered before."`
-	Users    string `json:"users" label:"Users" help:"JIDs to check for an account, one per line. Nothing is imported."`
+	Users    string `json:"users" label:"Users" audited:"" help:"JIDs to check for an account, one per line. Nothing is imported."`
 	User     string `json:"user" label:"User" account:"" also:"new" help:"JID of the existing account that receives the XML data. Empty: import messages."`
 	XML      string `json:"xml" label:"Account data (XEP-0227 XML)" secret:"" help:"The user's room bookmarks and non-presence contacts: the XML inside the <user> element of an XEP-0227 file."`
 }

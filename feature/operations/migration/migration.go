@@ -108,7 +108,7 @@ type Place struct {
 	Access bool   `json:"access,omitempty" label:"Answer a request for access" help:"Add the user's room messages, conversations with duties and other stored data, and omit the credentials."`
 
 	Number int    `json:"number,omitempty" label:"Position in an export of all users" help:"Position of this user, from 1, in an export of all users, which gets one audit entry. 0: only this user is exported."`
-	Prefix string `json:"prefix,omitempty" label:"JID prefix" help:"JID prefix to which that export of all users is limited. Empty: no limit."`
+	Prefix string `json:"prefix,omitempty" label:"JID prefix" audited:"" help:"JID prefix to which that export of all users is limited. Empty: no limit."`
 }
 
 // AuditSubject implements operation.Paged.
@@ -163,7 +163,7 @@ type Piece struct {
 	Password string `json:"password" label:"Password" secret:"" help:"Password, if the account has to be created."`
 	XML      string `json:"xml" label:"Account data (XEP-0227 XML)" secret:"" help:"The user's exported data: the XML inside the <user> element of an XEP-0227 file."`
 	Recreate bool   `json:"recreate" label:"Re-create a deleted or renamed account" help:"Create the account even if it was renamed, moved to a peer cluster, or deleted after an earlier import."`
-	AsOf     string `json:"as_of" label:"Export's as-of attribute (from its <account> element)" help:"Value of the as-of attribute in the exported <account> element. It lets the import recognize contacts that were renamed or deleted since the export."`
+	AsOf     string `json:"as_of" label:"Export's as-of attribute (from its <account> element)" audited:"" help:"Value of the as-of attribute in the exported <account> element. It lets the import recognize contacts that were renamed or deleted since the export."`
 }
 
 // Taken says what became of a piece.

@@ -57,7 +57,7 @@ func (f *Feature) Operations() []operation.Operation {
 // Request is the input of user.move.
 type Request struct {
 	Users []string `json:"users" label:"Users" arg:"" account:"" also:"unknown" help:"JIDs of the users, at most 1000."`
-	To    string   `json:"to" label:"Target cluster" required:"" help:"Name of the target cluster. Its peering.accept_moves_from must list this cluster."`
+	To    string   `json:"to" label:"Target cluster" required:"" audited:"" help:"Name of the target cluster. Its peering.accept_moves_from must list this cluster."`
 	Force bool     `json:"force" label:"Move despite legal holds and ethical walls" help:"Also move users under a legal hold or behind an ethical wall. First place the hold on the target, and check that the wall applies there."`
 }
 

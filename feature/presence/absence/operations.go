@@ -43,7 +43,7 @@ type Who struct {
 type Change struct {
 	User    string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
 	Message string `json:"message" label:"Message" arg:"" help:"Message shown to contacts, such as: On leave."`
-	Until   string `json:"until" label:"Back on" clear:"none" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), an RFC 3339 time, or none for no end. If omitted, a current absence keeps its end."`
+	Until   string `json:"until" label:"Back on" clear:"none" audited:"" help:"Day of the return (2027-01-18, which means 00:00 in the node's time zone), an RFC 3339 time, or none for no end. If omitted, a current absence keeps its end."`
 	Deputy  string `json:"deputy" label:"Deputy" account:"any" also:"unknown" clear:"none" help:"JID of the user whom contacts should ask instead, or none. If omitted, a current absence keeps its deputy."`
 }
 

@@ -52,8 +52,8 @@ type Destination struct {
 // Dial is the input of callcontrol.dial.
 type Dial struct {
 	User   string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
-	Number string `json:"number" label:"Phone number" arg:"" help:"Phone number to call."`
-	Line   string `json:"line" label:"Line" optional:"" help:"Line to call from. Default: the user's first line."`
+	Number string `json:"number" label:"Phone number" arg:"" audited:"" help:"Phone number to call."`
+	Line   string `json:"line" label:"Line" optional:"" audited:"" help:"Line to call from. Default: the user's first line."`
 }
 
 // Dialed is a call that is being placed.
@@ -86,7 +86,7 @@ func (f *Feature) dialFor(ctx context.Context, in *Dial) (*Dialed, error) {
 // HangUp is the input of callcontrol.hangup.
 type HangUp struct {
 	User string `json:"user" label:"User" arg:"" account:"" help:"JID of the user."`
-	Call string `json:"call" label:"Call ID" arg:"" optional:"" help:"ID of the call. Omit it to end all of the user's controlled calls."`
+	Call string `json:"call" label:"Call ID" arg:"" optional:"" audited:"" help:"ID of the call. Omit it to end all of the user's controlled calls."`
 }
 
 // Ended is the output of callcontrol.hangup.

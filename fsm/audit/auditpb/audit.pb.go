@@ -142,6 +142,7 @@ type Note struct {
 	Distance      uint32                 `protobuf:"varint,9,opt,name=distance,proto3" json:"distance,omitempty"`       // this and the next two: see audit.Commit
 	Entries       uint32                 `protobuf:"varint,10,opt,name=entries,proto3" json:"entries,omitempty"`
 	Enough        uint32                 `protobuf:"varint,11,opt,name=enough,proto3" json:"enough,omitempty"`
+	Erase         []uint64               `protobuf:"varint,12,rep,packed,name=erase,proto3" json:"erase,omitempty"` // instead of all other fields: see audit.EraseEntry; from cluster version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -251,6 +252,13 @@ func (x *Note) GetEnough() uint32 {
 		return x.Enough
 	}
 	return 0
+}
+
+func (x *Note) GetErase() []uint64 {
+	if x != nil {
+		return x.Erase
+	}
+	return nil
 }
 
 type NoteRow struct {
@@ -772,7 +780,7 @@ var File_fsm_audit_auditpb_audit_proto protoreflect.FileDescriptor
 
 const file_fsm_audit_auditpb_audit_proto_rawDesc = "" +
 	"\n" +
-	"\x1dfsm/audit/auditpb/audit.proto\x12\x10muster.fsm.audit\"\xd7\x02\n" +
+	"\x1dfsm/audit/auditpb/audit.proto\x12\x10muster.fsm.audit\"\xed\x02\n" +
 	"\x04Note\x12\x1c\n" +
 	"\toperation\x18\x01 \x01(\tR\toperation\x12\x18\n" +
 	"\asubject\x18\x02 \x01(\tR\asubject\x12\x12\n" +
@@ -785,7 +793,8 @@ const file_fsm_audit_auditpb_audit_proto_rawDesc = "" +
 	"\bdistance\x18\t \x01(\rR\bdistance\x12\x18\n" +
 	"\aentries\x18\n" +
 	" \x01(\rR\aentries\x12\x16\n" +
-	"\x06enough\x18\v \x01(\rR\x06enough\"'\n" +
+	"\x06enough\x18\v \x01(\rR\x06enough\x12\x14\n" +
+	"\x05erase\x18\f \x03(\x04R\x05erase\"'\n" +
 	"\x05Phase\x12\a\n" +
 	"\x03END\x10\x00\x12\t\n" +
 	"\x05START\x10\x01\x12\n" +

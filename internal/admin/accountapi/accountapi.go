@@ -48,7 +48,7 @@ type Restore struct {
 // Rename is the input of user.rename.
 type Rename struct {
 	User string `json:"user" label:"User" arg:"" account:"" also:"former" help:"Current JID of the user."`
-	To   string `json:"to" label:"New JID" arg:"" help:"New JID. Without a domain, the user's domain is kept."`
+	To   string `json:"to" label:"New JID" arg:"" audited:"" help:"New JID. Without a domain, the user's domain is kept."`
 }
 
 // Renamed is the result of user.rename and user.restore.

@@ -76,14 +76,14 @@ type NewExport struct {
 	Format      string   `json:"format" label:"Format" arg:"" enum:"eml,csv,json" help:"Format of the records."`
 	Participant string   `json:"participant" label:"Participant" account:"any" also:"unknown,federated,domain" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
 	With        string   `json:"with" label:"Other party" account:"any" also:"unknown,federated,domain" help:"User ID or JID of the other party."`
-	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
+	Domain      string   `json:"domain" label:"Domain of a sender or recipient" audited:"" help:"Domain of a sender, recipient or room, including its subdomains."`
 	Room        string   `json:"room" label:"Room" room:"" also:"unknown" help:"JID of a MUC room."`
 	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
 	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
-	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, acknowledgement, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
+	Text        string   `json:"text" label:"Text" audited:"" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
+	Types       []string `json:"types" label:"Record type" audited:"" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, acknowledgement, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
 	Files       bool     `json:"files" label:"Include uploaded files" help:"Include the uploaded files that the records refer to, and matching deleted uploads that are under a legal hold."`
-	Reason      string   `json:"reason" label:"Reason" help:"Reason for the export, shown to the approver."`
+	Reason      string   `json:"reason" label:"Reason" audited:"" help:"Reason for the export, shown to the approver."`
 }
 
 // Requested is the result of compliance.export.
@@ -169,10 +169,10 @@ type Done struct {
 
 // NewHold is the input of compliance.hold.
 type NewHold struct {
-	Name   string   `json:"name" label:"Name" arg:"" help:"Name of the hold, such as a case number."`
+	Name   string   `json:"name" label:"Name" arg:"" audited:"" help:"Name of the hold, such as a case number."`
 	JIDs   []string `json:"jids" label:"Users and rooms" arg:"" optional:"" account:"any" also:"room,domain" help:"Usernames, JIDs or email addresses of the users, and names or JIDs of the MUC rooms."`
 	Group  string   `json:"group" label:"User group" group:"" help:"Name or ID of a user group whose present and future members the hold covers."`
-	Reason string   `json:"reason" label:"Reason" help:"Reason for the hold."`
+	Reason string   `json:"reason" label:"Reason" audited:"" help:"Reason for the hold."`
 
 	AllowUnknown bool `json:"allow_unknown" label:"Allow JIDs without an account" help:"Accept the JIDs of former, future and federated users, and of servers and components."`
 }
@@ -284,14 +284,14 @@ type RuleLine struct {
 type Search struct {
 	Participant string   `json:"participant" label:"Participant" account:"any" also:"unknown,federated,domain" help:"User ID or JID of a sender or recipient, also of a deleted or federated user. Includes received room messages and every JID of a renamed user."`
 	With        string   `json:"with" label:"Other party" account:"any" also:"unknown,federated,domain" help:"User ID or JID of the other party."`
-	Domain      string   `json:"domain" label:"Domain of a sender or recipient" help:"Domain of a sender, recipient or room, including its subdomains."`
+	Domain      string   `json:"domain" label:"Domain of a sender or recipient" audited:"" help:"Domain of a sender, recipient or room, including its subdomains."`
 	Room        string   `json:"room" label:"Room" room:"" also:"unknown" help:"JID of a MUC room."`
 	Since       string   `json:"since" label:"From date" time:"start" help:"First day or time, such as 2026-03-01 or 2026-03-01T14:00+08:00. Without an offset: local time in the CLI and on the search page, otherwise UTC."`
 	Until       string   `json:"until" label:"To date" time:"end" help:"End of the time range: a day (included) or a time (excluded)."`
-	Text        string   `json:"text" label:"Text" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
-	Types       []string `json:"types" label:"Record type" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, acknowledgement, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
+	Text        string   `json:"text" label:"Text" audited:"" help:"Words that must all occur, in any letter case. Put a phrase in double quotes."`
+	Types       []string `json:"types" label:"Record type" audited:"" help:"Record types: chat, groupchat, private, correction, retraction, moderation, receipt, acknowledgement, join, leave, history, upload, download, publish, call, stopped or all (default: all except receipt and history)."`
 	Limit       int      `json:"limit" label:"Maximum number" help:"Maximum number of records, up to 1000 (default: 50)."`
-	After       string   `json:"after" label:"Continue after" help:"Paging token for more results: the field next of the previous result."`
+	After       string   `json:"after" label:"Continue after" audited:"" help:"Paging token for more results: the field next of the previous result."`
 }
 
 // Line is a record as searches show it.

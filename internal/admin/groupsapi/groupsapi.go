@@ -19,7 +19,7 @@ type GroupName struct {
 
 // NewGroup is the input of usergroup.create.
 type NewGroup struct {
-	Name  string   `json:"name" label:"Name" arg:"" help:"Name of the new user group."`
+	Name  string   `json:"name" label:"Name" arg:"" audited:"" help:"Name of the new user group."`
 	Users []string `json:"users" label:"Members" arg:"" optional:"" account:"" help:"Usernames, JIDs or email addresses of the first members."`
 }
 

@@ -8,6 +8,8 @@
 package fileid
 
 import (
+	"bytes"
+	"iter"
 	"regexp"
 	"strings"
 )
@@ -23,6 +25,26 @@ func Public(key string) string { return key[:min(len(key), PublicLength)] }
 
 // Matches reports whether id is the key or its public ID.
 func Matches(key, id string) bool { return id == key || id == Public(key) }
+
+// Path precedes the key in a file's URL.
+const Path = "/files/"
+
+// Linked yields the key of each file URL in a text.
+func Linked(text []byte) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for rest := text; ; {
+			_, rest, _ = bytes.Cut(rest, []byte(Path))
+			if len(rest) < KeyLength {
+				return
+			}
+
+			key := string(rest[:KeyLength])
+			if strings.Trim(key, "abcdefghijklmnopqrstuvwxyz234567") == "" && !yield(key) {
+				return
+			}
+		}
+	}
+}
 
 // word matches candidates for a key, with the suffix that marks a JID or a truncated text.
 var word = regexp.MustCompile(`[a-z0-9]{13,}(@|…|\.\.\.)?`)

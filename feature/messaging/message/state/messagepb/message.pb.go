@@ -1135,7 +1135,8 @@ type Trim struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Before        uint64                 `protobuf:"varint,1,opt,name=before,proto3" json:"before,omitempty"` // number of the first message to stay
 	Most          uint32                 `protobuf:"varint,2,opt,name=most,proto3" json:"most,omitempty"`
-	Delivered     []uint64               `protobuf:"varint,3,rep,packed,name=delivered,proto3" json:"delivered,omitempty"` // instead of before: these messages, unless they are queued; from cluster version 6
+	Delivered     []uint64               `protobuf:"varint,3,rep,packed,name=delivered,proto3" json:"delivered,omitempty"`                // instead of before: these messages, unless they are queued; from cluster version 6
+	ForgetLinks   []string               `protobuf:"bytes,4,rep,name=forget_links,json=forgetLinks,proto3" json:"forget_links,omitempty"` // instead of before: see ForgetLinksEntry; from cluster version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1191,6 +1192,13 @@ func (x *Trim) GetDelivered() []uint64 {
 	return nil
 }
 
+func (x *Trim) GetForgetLinks() []string {
+	if x != nil {
+		return x.ForgetLinks
+	}
+	return nil
+}
+
 type Purge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Owner         string                 `protobuf:"bytes,1,opt,name=owner,proto3" json:"owner,omitempty"`
@@ -1198,6 +1206,7 @@ type Purge struct {
 	Before        uint64                 `protobuf:"varint,3,opt,name=before,proto3" json:"before,omitempty"`                        // number of the first message to stay
 	KeepQueue     bool                   `protobuf:"varint,4,opt,name=keep_queue,json=keepQueue,proto3" json:"keep_queue,omitempty"` // only the archive is purged; from cluster version 5
 	Final         bool                   `protobuf:"varint,5,opt,name=final,proto3" json:"final,omitempty"`                          // see user.Tombstone.Final; from cluster version 7
+	KeepFiles     bool                   `protobuf:"varint,6,opt,name=keep_files,json=keepFiles,proto3" json:"keep_files,omitempty"` // the files of the messages do not end with them; from cluster version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1263,6 +1272,13 @@ func (x *Purge) GetKeepQueue() bool {
 func (x *Purge) GetFinal() bool {
 	if x != nil {
 		return x.Final
+	}
+	return false
+}
+
+func (x *Purge) GetKeepFiles() bool {
+	if x != nil {
+		return x.KeepFiles
 	}
 	return false
 }
@@ -2184,18 +2200,21 @@ const file_feature_messaging_message_state_messagepb_message_proto_rawDesc = "" 
 	"\x04only\x18\x02 \x03(\x04R\x04only\"<\n" +
 	"\x06Forget\x12\x1a\n" +
 	"\bsessions\x18\x01 \x03(\x04R\bsessions\x12\x16\n" +
-	"\x06claims\x18\x02 \x03(\x04R\x06claims\"P\n" +
+	"\x06claims\x18\x02 \x03(\x04R\x06claims\"s\n" +
 	"\x04Trim\x12\x16\n" +
 	"\x06before\x18\x01 \x01(\x04R\x06before\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x1c\n" +
-	"\tdelivered\x18\x03 \x03(\x04R\tdelivered\"~\n" +
+	"\tdelivered\x18\x03 \x03(\x04R\tdelivered\x12!\n" +
+	"\fforget_links\x18\x04 \x03(\tR\vforgetLinks\"\x9d\x01\n" +
 	"\x05Purge\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x12\n" +
 	"\x04most\x18\x02 \x01(\rR\x04most\x12\x16\n" +
 	"\x06before\x18\x03 \x01(\x04R\x06before\x12\x1d\n" +
 	"\n" +
 	"keep_queue\x18\x04 \x01(\bR\tkeepQueue\x12\x14\n" +
-	"\x05final\x18\x05 \x01(\bR\x05final\"|\n" +
+	"\x05final\x18\x05 \x01(\bR\x05final\x12\x1d\n" +
+	"\n" +
+	"keep_files\x18\x06 \x01(\bR\tkeepFiles\"|\n" +
 	"\x04Past\x12\x14\n" +
 	"\x05owner\x18\x01 \x01(\tR\x05owner\x12\x14\n" +
 	"\x05other\x18\x02 \x01(\tR\x05other\x12\x12\n" +

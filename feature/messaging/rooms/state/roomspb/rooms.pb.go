@@ -860,6 +860,7 @@ func (x *Kick) GetTime() int64 {
 type Destroy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Room          string                 `protobuf:"bytes,1,opt,name=room,proto3" json:"room,omitempty"`
+	Erased        uint64                 `protobuf:"varint,2,opt,name=erased,proto3" json:"erased,omitempty"` // not 0: only confirms that the messages of the room that ended at this index are erased; from cluster version 11
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -899,6 +900,13 @@ func (x *Destroy) GetRoom() string {
 		return x.Room
 	}
 	return ""
+}
+
+func (x *Destroy) GetErased() uint64 {
+	if x != nil {
+		return x.Erased
+	}
+	return 0
 }
 
 type RoomRow struct {
@@ -1365,9 +1373,10 @@ const file_feature_messaging_rooms_state_roomspb_rooms_proto_rawDesc = "" +
 	"\asession\x18\x01 \x01(\x04R\asession\x12\x16\n" +
 	"\x06claims\x18\x02 \x01(\x04R\x06claims\x12\x14\n" +
 	"\x05input\x18\x03 \x01(\x04R\x05input\x12\x12\n" +
-	"\x04time\x18\x04 \x01(\x03R\x04time\"\x1d\n" +
+	"\x04time\x18\x04 \x01(\x03R\x04time\"5\n" +
 	"\aDestroy\x12\x12\n" +
-	"\x04room\x18\x01 \x01(\tR\x04room\"\xfe\x03\n" +
+	"\x04room\x18\x01 \x01(\tR\x04room\x12\x16\n" +
+	"\x06erased\x18\x02 \x01(\x04R\x06erased\"\xfe\x03\n" +
 	"\aRoomRow\x124\n" +
 	"\x06config\x18\x01 \x01(\v2\x1c.muster.feature.rooms.ConfigR\x06config\x127\n" +
 	"\asubject\x18\x02 \x01(\v2\x1d.muster.feature.rooms.SubjectR\asubject\x12\x16\n" +
