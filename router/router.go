@@ -86,6 +86,7 @@ type Router struct {
 	env           Env
 	jobs          *jobs.Runner
 	walls         atomic.Pointer[Walls]
+	barriers      Barriers
 	links         *link.Manager
 	logger        *slog.Logger
 	executor      *operation.Executor

@@ -9,15 +9,15 @@ import (
 type Walls interface {
 	// Separates reports whether an ethical wall forbids communication between two JIDs. Their order does not matter.
 	Separates(a, b jid.JID) bool
-	// SeparatesDeleted is Separates for a deleted local account, which was in the user groups with these IDs.
-	SeparatesDeleted(j, deleted jid.JID, groups []string) bool
+	// SeparatesAuthor is Separates for the sides on which an author wrote.
+	SeparatesAuthor(reader jid.JID, a Author) bool
 	// Covers reports whether any ethical wall applies to j.
 	Covers(j jid.JID) bool
 	// Sides returns a key for j's positions at the walls. JIDs with the same key are separated from the same JIDs.
 	Sides(j jid.JID) string
 }
 
-// Walls returns the current ethical walls, or nil if there are none.
+// Walls returns the current ethical walls, or nil if there are none. It serves indexes and caches: to decide, use May.
 func (r *Router) Walls() Walls {
 	if w := r.walls.Load(); w != nil {
 		return *w
@@ -25,10 +25,10 @@ func (r *Router) Walls() Walls {
 	return nil
 }
 
-// Separated reports whether an ethical wall forbids communication between two JIDs. It does no I/O.
-func (r *Router) Separated(a, b jid.JID) bool {
+// BehindWall reports whether any ethical wall applies to a JID. If none does, a loop over other JIDs can be skipped.
+func (r *Router) BehindWall(j jid.JID) bool {
 	w := r.Walls()
-	return w != nil && w.Separates(a, b)
+	return w != nil && w.Covers(j)
 }
 
 // WallChange says whom a new snapshot of the walls may affect. Its sets are shared and must not be modified.

@@ -15,6 +15,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/testutil/slow"
+	"muster/router"
 )
 
 func TestPruneKeepsTheBackupSchedule(t *testing.T) {
@@ -121,7 +122,9 @@ func testConfigFile(t *testing.T) {
 		}
 		slices.Sort(names)
 		contains(t, strings.Join(names, " "), "config.apply directory.password domain.add group.put role.set roster.group-add settings.set settings.set settings.set user.change wall.add-members wall.set")
-		r.await("the wall", func() bool { return r.node.Router().Separated(jid.MustParse(bob), jid.MustParse("eve@sales.x.test")) })
+		r.await("the wall", func() bool {
+			return !r.node.Router().May(jid.MustParse(bob), router.Route, jid.MustParse("eve@sales.x.test"))
+		})
 		contains(t, s.must("config", "apply", file(example)), "No changes.", "--prune removes it")
 		contains(t, export(), "ldap: stored", "Sales:", "backup.folder@n1: ", "alice@x.test: help-desk")
 		contains(t, s.must("config", "diff", "--prune", file(export())), "No changes.")

@@ -17,6 +17,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/testutil/slow"
+	"muster/router"
 )
 
 func buildWall(c *nodetest.Cluster, x, y string) {
@@ -30,7 +31,7 @@ func awaitWall(x, y string, want bool, clusters ...*nodetest.Cluster) {
 		c.Until(fmt.Sprintf("%s separates %s and %s: %t", c.Name(), x, y, want), trafficWait, func() bool {
 			ready := c.Ready()
 			return len(ready) > 0 && !slices.ContainsFunc(ready, func(h *nodetest.Host) bool {
-				return h.Node().Router().Separated(nodetest.User(x), nodetest.User(y)) != want
+				return h.Node().Router().May(nodetest.User(x), router.Route, nodetest.User(y)) == want
 			})
 		})
 	}

@@ -12,6 +12,7 @@ import (
 	"muster/edges/sip/wire"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -67,11 +68,11 @@ func (s *service) message(q *stack.Request) (*sip.Response, func()) {
 	}
 	p := im.Stanza(r, to, what)
 	p.From = c.session.JID()
-	if user.IsDuty(s.State, to.Bare().String()) && !s.Router.Separated(p.From, to) {
+	if user.IsDuty(s.State, to.Bare().String()) && s.Router.May(p.From, router.Route, to) {
 		return wire.With(wire.Respond(r, sip.StatusForbidden, "Forbidden"), "Warning", warningDuty), nil
 	}
 	// A blocked message would be handled, and its error come later. A wall rejects it at once, and has it recorded.
-	if !s.Router.Separated(p.From, to) && !s.Router.FilterPersisted(to, p).Passes() {
+	if s.Router.May(p.From, router.Route, to) && !s.Router.FilterPersisted(to, p).Passes() {
 		out := im.Outcomes[stanza.ServiceUnavailable]
 		return wire.Respond(r, out.Code, out.Reason), nil
 	}

@@ -13,6 +13,7 @@ import (
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
 	"muster/internal/jid"
+	"muster/router"
 )
 
 // subscribe begins, prolongs or ends a subscription (RFC 6665 section 4.2.1).
@@ -55,7 +56,7 @@ func (s *service) subscribe(q *stack.Request) (*sip.Response, func()) {
 	switch {
 	case q.Trusted && !ok:
 		return wire.Respond(r, sip.StatusNotFound, "Not Found"), nil
-	case !ok || !q.SpeaksFor(u) && (pkg.own || !s.presence.Authorized(u, q.Sender) || s.Router.Separated(u, q.Sender)): // nobody learns who exists
+	case !ok || !q.SpeaksFor(u) && (pkg.own || !s.presence.Authorized(u, q.Sender) || !s.Router.May(u, router.Route, q.Sender)): // nobody learns who exists
 		return wire.Respond(r, sip.StatusForbidden, "Forbidden"), nil
 	case s.watchers(u) >= stack.MaxWatchers || int64(s.Router.Soft().Count()) >= s.Live.Int(setSubscriptions):
 		return wire.RetryLater(wire.Respond(r, sip.StatusServiceUnavailable, "Too Many Subscriptions")), nil

@@ -187,7 +187,7 @@ func (f *Feature) restoreDirected(c *router.Ctx) {
 		if err != nil || !r.IsUser(to.Bare()) || !strings.HasPrefix(strings.TrimPrefix(value, lookUpPrefix), tenureOf(c, to)) {
 			return
 		}
-		if reach.Of(c).Check(r, reach.TagOf(at).Active, to, state.PresenceOut) == reach.None {
+		if reach.Of(c).Check(r, reach.TagOf(at).Active, to, state.PresenceOut) == router.NoBarrier {
 			f.repeatTo(c, at, to)
 		}
 	})

@@ -126,7 +126,7 @@ func accepts(c *router.Ctx, at *router.Attached, from jid.JID) bool {
 
 // admits is accepts outside the watcher's actor. active is the session's active privacy list.
 func admits(r *router.Router, own *reach.Rules, active uint64, from jid.JID) bool {
-	return own.Check(r, active, from, state.PresenceIn) == reach.None
+	return own.Check(r, active, from, state.PresenceIn) == router.NoBarrier
 }
 
 // deniedTo reports whether the subject's rules name this very resource of a watcher. Unavailable presence passes

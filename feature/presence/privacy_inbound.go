@@ -22,12 +22,12 @@ type mutedKey struct{}
 // mutedNow returns a session's muted contacts. roster is called only if there can be any.
 func mutedNow(c *router.Ctx, at *router.Attached, roster func() []rosterstate.Item) (all muted) {
 	r, rules, active := c.Router(), reach.Of(c), reach.TagOf(at).Active
-	if walls := r.Walls(); (walls == nil || !walls.Covers(c.User())) && !reach.Denies(rules.InForce(active), state.PresenceIn) {
+	if !r.BehindWall(c.User()) && !reach.Denies(rules.InForce(active), state.PresenceIn) {
 		return nil
 	}
 	all = muted{}
 	for _, item := range roster() {
-		if cause := rules.Check(r, active, item.Contact, state.PresenceIn); item.Sub.HasTo() && (cause == reach.Wall || cause == reach.List) {
+		if cause := rules.Check(r, active, item.Contact, state.PresenceIn); item.Sub.HasTo() && (cause == router.Wall || cause == router.PrivacyList) {
 			all[item.Contact] = true
 		}
 	}
@@ -80,7 +80,7 @@ func (f *Feature) mute(c *router.Ctx, at *router.Attached, contact jid.JID) {
 		}
 	}
 	// A bare JID stands for the resources without a row: a remote contact's, and those that await resumption after a restart.
-	if r.IsRemote(contact) || r.Separated(c.User(), contact) {
+	if r.IsRemote(contact) || !r.May(c.User(), router.Route, contact) {
 		c.Deliver(at, unavailable(contact, c.User()))
 	} else {
 		f.withdrawNotice(c, at, contact)
@@ -103,7 +103,7 @@ func (f *Feature) unmute(c *router.Ctx, at *router.Attached, contact jid.JID) {
 func (f *Feature) withdrawDirected(c *router.Ctx, at *router.Attached) {
 	at.Attrs(directedAttr, func(key, _ string) {
 		to, err := jid.Parse(key[len(directedAttr):])
-		if err == nil && reach.Of(c).Check(c.Router(), reach.TagOf(at).Active, to, state.PresenceOut) != reach.None {
+		if err == nil && reach.Of(c).Check(c.Router(), reach.TagOf(at).Active, to, state.PresenceOut) != router.NoBarrier {
 			_ = c.SetAttr(at, key, "") // removing a mark cannot fail
 			at.SetData(directedKey{}, nil)
 			if !at.Available() || !f.watches(c, to) { // else it hears that as a watcher
@@ -129,7 +129,7 @@ func (f *Feature) wallsChanged(change router.WallChange) {
 		r.ActiveBackground(subject, f.ApplyRules)
 		f.audience.tell(subject, func(circle *circle) {
 			for watcher := range circle.watchers.all() {
-				if was, is := before != nil && before.Separates(subject, watcher), r.Separated(subject, watcher); was != is && r.IsRemote(watcher) {
+				if was, is := before != nil && before.Separates(subject, watcher), !r.May(subject, router.Route, watcher); was != is && r.IsRemote(watcher) {
 					f.introduceRemote(subject, watcher, was)
 				}
 			}

@@ -22,7 +22,7 @@ func sendsTo(r *router.Router, remote jid.JID) bool {
 
 // notifyRemote sends a change of a resource's presence to a watcher abroad, from the node that has the watcher's place.
 func (f *Feature) notifyRemote(r *router.Router, watcher jid.JID, n *notice) {
-	if !sendsTo(r, watcher) || n.deniedTo(r, watcher) || r.Separated(n.from, watcher) || f.approvals.withholds(n.from.Bare(), watcher) {
+	if !sendsTo(r, watcher) || n.deniedTo(r, watcher) || !r.May(n.from, router.Route, watcher) || f.approvals.withholds(n.from.Bare(), watcher) {
 		return
 	}
 	p := n.stanza.Clone()

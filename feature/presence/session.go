@@ -123,7 +123,7 @@ func (f *Feature) greet(c *router.Ctx, roster []rosterstate.Item) {
 	setMuted(c.Session, mutedNow(c, c.Session, func() []rosterstate.Item { return f.watched(c) }))
 	showMissing(c, f.gather(c, roster))
 	for _, item := range rosterstate.Pending(c.State(), c.User()) {
-		if !c.Router().Separated(c.User(), item.Contact) {
+		if c.Router().May(c.User(), router.Route, item.Contact) {
 			c.Deliver(c.Session, request(item, c.User()))
 		}
 	}

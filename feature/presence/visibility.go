@@ -171,7 +171,7 @@ func (f *Feature) userChanged(ch fsm.Change) {
 // not come to that yet, counts as gone too.
 func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
 	if shown {
-		walled := c.Router().Separated(c.User(), subject)
+		walled := !c.Router().May(c.User(), router.Route, subject)
 		forAvailable(c, func(at *router.Attached) {
 			if walled { // so that the wall's end shows it
 				addMuted(at, subject)

@@ -119,7 +119,7 @@ func DeclaredOperations() []operation.Operation {
 func assemble(release string) ([]router.Feature, []operation.Operation) {
 	marks, pictures := bookmarks.New(), avatar.New()
 	people, staff := search.New(), roles.New()
-	cards := vcard.New(pictures, people)
+	cards := vcard.New(pictures)
 	waiting, nodes := offline.New(), pubsub.New(marks).Completed(cards)
 	chosen := choices.In(pep.PrivateNode(choices.Node))
 	absences := absence.New(chosen)
@@ -131,7 +131,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	jingleCalls, meetingLinks := calls.New(presences), meeting.New(jabber.ConferencingURL, groups)
 	groups.UseCalls(jingleCalls)
 	queue := remote.New(movestate.Copied, jingleCalls.FromRemote, messages.PersistFrom, groups.TakeFrom).Observe(nodes.FromRemote).Observe(messages.NoteReturned).OnBounce(messages.Bounced)
-	softphones := softphone.New(queue, jingleCalls.Enabled, people.MayFind)
+	softphones := softphone.New(queue, jingleCalls.Enabled)
 	federated := federation.New(queue).Contacts(roster.Told)
 	peers := peering.New()
 	sipDomains := sipfederation.New(queue, federated)

@@ -17,6 +17,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/router"
 )
 
 // secrecy is an attribute, or one of the parts below, that the directory withholds of an entry.
@@ -174,7 +175,7 @@ func (b *bank) logInDisabled(name string) error {
 }
 
 func (b *bank) walled(name string) bool {
-	return b.router.Separated(jid.MustParse(name+"@x.test"), jid.MustParse("rita@x.test"))
+	return !b.router.May(jid.MustParse(name+"@x.test"), router.Route, jid.MustParse("rita@x.test"))
 }
 
 // directoryAlarms returns the names and reasons of the active alarms about LDAP and walls.

@@ -17,6 +17,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/testutil/slow"
+	"muster/router"
 )
 
 func (b *bank) create(name string) error {
@@ -149,7 +150,9 @@ func testPresumedMemberGainsNothing(t *testing.T) {
 	governed := func() (retained, held bool) {
 		return slices.Contains(groupstate.Users(b.State(), trading), "nina@x.test"), slices.Contains(compliance.Holds(b.State())[0].JIDs, "nina@x.test")
 	}
-	reachesTraders := func() bool { return !b.router.Separated(jid.MustParse("nina@x.test"), jid.MustParse("theo@x.test")) }
+	reachesTraders := func() bool {
+		return b.router.May(jid.MustParse("nina@x.test"), router.Route, jid.MustParse("theo@x.test"))
+	}
 
 	b.hangs.Store(true)
 	b.check(b.create("nina"))

@@ -15,6 +15,7 @@ import (
 	"muster/internal/storage/backupstore"
 	"muster/internal/testutil/slow"
 	"muster/replication/backup"
+	"muster/router"
 )
 
 func (l *lab) operate(name, input string) { l.admin("POST", "/operations/"+name, input) }
@@ -76,7 +77,7 @@ func testRestoreRepeatsRestrictions(t *testing.T, undo bool) {
 		return strings.Contains(l.loginAs(name, "PLAIN", "\x00"+name+"\x00"+labPassword), "<success")
 	}
 	reachesRita := func(name string) bool {
-		return !l.router.Separated(jid.MustParse(name+"@x.test"), jid.MustParse("rita@x.test"))
+		return l.router.May(jid.MustParse(name+"@x.test"), router.Route, jid.MustParse("rita@x.test"))
 	}
 	inRoom := func(name string) bool {
 		return strings.Contains(fmt.Sprint(rooms.Everybody(l.machine, jid.MustParse(labRoom), 100)), name+"@x.test")

@@ -7,6 +7,7 @@ import (
 	"muster/feature/identity/groups"
 	"muster/feature/identity/groups/state"
 	"muster/internal/model/person"
+	"muster/router"
 )
 
 func (w *world) presume(name string) error {
@@ -25,7 +26,7 @@ func TestEarlierReadingSparesNewcomer(t *testing.T) {
 				t.Fatal(err)
 			}
 			synctest.Wait()
-			return w.living().router.Separated(local("thea"), local("rita"))
+			return !w.living().router.May(local("thea"), router.Route, local("rita"))
 		}
 
 		w.change("x", true) // the groups job would settle the membership itself

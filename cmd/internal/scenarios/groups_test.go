@@ -20,6 +20,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/internal/operation"
+	"muster/router"
 )
 
 func membersOf(jids ...jid.JID) (all []person.Member) {
@@ -61,7 +62,7 @@ func (w *world) wantWall(separated, problem string) {
 	w.t.Helper()
 	var got []string
 	for _, name := range []string{"theo", "tara", "tim", "tina", "thea"} {
-		if w.living().router.Separated(local(name), local("rita")) {
+		if !w.living().router.May(local(name), router.Route, local("rita")) {
 			got = append(got, name)
 		}
 	}

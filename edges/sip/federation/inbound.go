@@ -88,7 +88,7 @@ type refusalKey struct {
 // filterMessage refuses a message that the recipient's rules would bounce later; nil if it may pass.
 func (r *fedRun) filterMessage(q *fedIncoming, p *stanza.Packet) *sip.Response {
 	switch {
-	case r.Router.Separated(q.remote, q.user):
+	case !r.Router.May(q.remote, router.Route, q.user):
 		if r.Router.RunInActor(q.remote, func(c *router.Ctx) { c.Stopped(p, router.ByWall) }) != nil {
 			return q.refused(stanza.ResourceConstraint)
 		}

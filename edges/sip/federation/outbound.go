@@ -18,6 +18,7 @@ import (
 	"muster/edges/sip/wire"
 	"muster/internal/fault"
 	"muster/internal/sip/sipdomain"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -162,7 +163,7 @@ func (c *fedConversation) step() time.Time {
 	c.mu.Lock()
 	end, typing := c.used.Add(stack.IMSessionTimeout), c.typingUntil
 	c.mu.Unlock()
-	if time.Now().Before(end) && r.owns(c.remote) && r.peerOf(c.remote) == c.peer && r.Router.IsUser(c.user) && !r.Router.Separated(c.user, c.remote) {
+	if time.Now().Before(end) && r.owns(c.remote) && r.peerOf(c.remote) == c.peer && r.Router.IsUser(c.user) && r.Router.May(c.user, router.Route, c.remote) {
 		if time.Now().Before(typing) {
 			return typing
 		}

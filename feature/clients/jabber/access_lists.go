@@ -10,6 +10,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -144,7 +145,7 @@ func (q *request) changeACL(ctx context.Context) (all content, _ error) {
 // parseWatcher reads a JID, a SIP URI or a domain. A user ID can look like a domain, and takes precedence.
 func (q *request) parseWatcher(ctx context.Context, text string) (jid.JID, error) {
 	text = strings.TrimPrefix(text, "sip:")
-	if who, found := q.findUser(ctx, text); found && !strings.Contains(text, "@") {
+	if who, found := q.findUser(ctx, router.Name, text); found && !strings.Contains(text, "@") {
 		return who, nil
 	}
 	if !strings.ContainsAny(text, "@.") {
@@ -170,7 +171,7 @@ func (q *request) changeWatcher(ctx context.Context, rule, text string) error {
 		return badRequest("a watcher's domain must be complete, such as partner.example; list each subdomain separately")
 	case rule == ruleBlocked:
 		return q.setBlocked(ctx, watcher, add)
-	case add && rule == ruleAllowed && q.router.Separated(q.user, watcher):
+	case add && rule == ruleAllowed && !q.router.May(q.user, router.Route, watcher):
 		return refusal("your organization's policy does not allow this watcher")
 	}
 

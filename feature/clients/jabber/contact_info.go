@@ -9,6 +9,7 @@ import (
 	"muster/feature/clients/jabber/state"
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/internal/format/xmltree"
+	"muster/router"
 )
 
 // A contact-info element describes a contact. What a client has stored is returned unchanged; otherwise it is a vCard.
@@ -92,7 +93,7 @@ func (q *request) infoOwner(ctx context.Context, id, domain string) (*state.Cont
 	_, inRoster := q.contact(p)
 
 	// A non-presence contact with the ID or JID of a user would hide that user from later requests.
-	_, isUser := q.findUser(ctx, id)
+	_, isUser := q.findUser(ctx, router.Name, id)
 	isJID := p.domain != "" && strings.Contains(id, "@")
 	if inRoster || isUser || isJID || domain != "" {
 		return nil, q.lacks("of a roster contact", "Muster stores contact information only for non-presence contacts")

@@ -36,7 +36,7 @@ func (q *request) federatedDomains(query *xmltree.Element) (all content) {
 		}
 
 		policy := ruleAllowed
-		if j, err := jid.Parse(pattern); slices.ContainsFunc(refused, covers) || err == nil && q.router.Separated(q.user, j) {
+		if j, err := jid.Parse(pattern); slices.ContainsFunc(refused, covers) || err == nil && !q.router.May(q.user, router.Route, j) {
 			policy = ruleBlocked
 		}
 

@@ -9,6 +9,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
+	"muster/router"
 )
 
 // Search is the policy of user search.
@@ -25,17 +26,10 @@ func (q *request) admitSearch(users content) error {
 	return q.search.Admit(q.user)
 }
 
-// findUser resolves a name to an enabled user on this side of all ethical walls.
-func (q *request) findUser(ctx context.Context, name string) (jid.JID, bool) {
+// findUser resolves a name to a user who is not hidden for a purpose. Jabber's services know no duties.
+func (q *request) findUser(ctx context.Context, purpose router.Purpose, name string) (jid.JID, bool) {
 	who, found, err := q.resolver().Resolve(ctx, names.Query{Name: name, Kind: names.UserID, Domain: q.user.Domain, NoWait: true})
-	account, local := user.Get(q.router.State(), who.String())
-	return who, found && err == nil && (!local || account.Active()) && !q.router.Separated(q.user, who)
-}
-
-// searchUser is findUser within the user's own IM domain, as in XEP-0055 searches.
-func (q *request) searchUser(ctx context.Context, name string) (jid.JID, bool) {
-	who, found := q.findUser(ctx, name)
-	return who, found && who.Domain == q.user.Domain
+	return who, found && err == nil && !user.IsDuty(q.router.State(), who.String()) && q.router.May(q.user, purpose, who)
 }
 
 func (q *request) resolver() names.Resolver {
@@ -49,7 +43,7 @@ func (q *request) lookupContacts(ctx context.Context) (content, error) {
 	}
 
 	return eachStatus(wanted, func(id, status *xmltree.Element) error {
-		who, found := q.searchUser(ctx, id.Value())
+		who, found := q.findUser(ctx, router.Find, id.Value())
 		if !found {
 			status.Set("persona-id", id.Value())
 			return refusal("there is no such user")
@@ -74,7 +68,7 @@ func (q *request) searchProfiles(ctx context.Context) (all content, _ error) {
 	}
 
 	for _, e := range wanted {
-		who, found := q.searchUser(ctx, e.Attr("id"))
+		who, found := q.findUser(ctx, router.Find, e.Attr("id"))
 		if !found {
 			continue
 		}
@@ -102,8 +96,8 @@ func (q *request) loginInfo(ctx context.Context) (content, error) {
 		entry := xmltree.New("user").Set("id", e.Attr("id"))
 		users.Add(entry)
 
-		who, found := q.findUser(ctx, e.Attr("id"))
-		if !found || !reach.MaySee(q.router, who, q.user) || rules.Inbound(q.router, "", who, blocking.PresenceIn) != reach.None {
+		who, found := q.findUser(ctx, router.SeePresence, e.Attr("id"))
+		if !found || rules.Inbound(q.router, "", who, blocking.PresenceIn) != router.NoBarrier {
 			continue
 		}
 

@@ -13,6 +13,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -182,7 +183,7 @@ func (q *request) addContact(ctx context.Context, m mention) error {
 	}
 
 	// The subscription goes first if a wall will refuse it, or if removing the contact would decline its pending request.
-	if item, _ := rosterstate.Get(q.router.State(), q.user, c.jid()); item.Hidden || q.router.Separated(q.user, c.jid()) {
+	if item, _ := rosterstate.Get(q.router.State(), q.user, c.jid()); item.Hidden || !q.router.May(q.user, router.Route, c.jid()) {
 		if err := q.subscribe(ctx, c.jid()); err != nil {
 			return err
 		}

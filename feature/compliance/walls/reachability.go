@@ -13,6 +13,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/phrase"
+	"muster/router"
 )
 
 // Pair is the input of wall.check.
@@ -86,9 +87,9 @@ func (f *Feature) check(_ context.Context, in *Pair) (*Reachability, error) {
 		switch cause, w := rules.Inbound(f.r, owner.Resource, other, t), f.walls(); {
 		case w != nil && w.Separates(owner, other):
 			return textByWall.Text(w.between(owner, other).label())
-		case cause == reach.Block:
+		case cause == router.Blocklist:
 			return textByBlock.Text(owner.Bare().String(), other.String())
-		case cause == reach.List:
+		case cause == router.PrivacyList:
 			return textByList.Text(owner.Bare().String())
 		}
 		return ""

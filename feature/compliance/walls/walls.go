@@ -95,6 +95,7 @@ func meshWalls(r fsm.Reader) (all []wall) {
 
 // walls implements router.Walls.
 type walls struct {
+	state      fsm.Reader
 	all        []wall
 	users      map[jid.JID][]side // sorted by wall
 	domains    map[string][]side
@@ -115,7 +116,7 @@ func join(sides []side, s side) []side {
 
 // compile reads all walls; nil if there are none.
 func compile(r fsm.Reader, imDomain, peerDomain func(string) bool) *walls {
-	w := &walls{all: meshWalls(r), users: map[jid.JID][]side{}, domains: map[string][]side{}, groups: map[string]bool{},
+	w := &walls{state: r, all: meshWalls(r), users: map[jid.JID][]side{}, domains: map[string][]side{}, groups: map[string]bool{},
 		imDomain: imDomain, peerDomain: peerDomain}
 	if len(w.all) == 0 {
 		return nil
@@ -270,8 +271,23 @@ func (w *walls) dividing(first, second []side) *wall {
 // Separates implements router.Walls.
 func (w *walls) Separates(a, b jid.JID) bool { return w.between(a, b) != nil }
 
-// SeparatesDeleted implements router.Walls.
-func (w *walls) SeparatesDeleted(j, deleted jid.JID, groups []string) bool {
+// SeparatesAuthor implements router.Walls. If a deleted author's groups are unknown, it may have been on either side.
+func (w *walls) SeparatesAuthor(reader jid.JID, a router.Author) bool {
+	author, err := jid.Parse(a.Account)
+	if err != nil {
+		return false
+	}
+	if author.Local == "" || user.Exists(w.state, a.Account) {
+		return w.Separates(reader, author)
+	}
+
+	if ids, known := groups.OfDeleted(w.state, a.Account); known {
+		return w.separatesDeleted(reader, author, ids)
+	}
+	return user.IsLocal(w.state, author) || w.Separates(reader, author)
+}
+
+func (w *walls) separatesDeleted(j, deleted jid.JID, groups []string) bool {
 	own := w.sidesOf(j)
 	var former []side
 	for _, at := range own {

@@ -43,6 +43,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
+	f.r.UseBarriers(reach.Barriers)
 	reg.HandleIQ(router.Account, stanza.NSBlocking, "blocklist", get)
 	reg.HandleIQ(router.Account, stanza.NSBlocking, "block", f.change("block"))
 	reg.HandleIQ(router.Account, stanza.NSBlocking, "unblock", f.change("unblock"))

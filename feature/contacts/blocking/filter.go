@@ -37,16 +37,16 @@ func (f *Feature) filterOut(c *router.Ctx, p *stanza.Packet) *stanza.Error {
 		traffic = state.PresenceOut
 	}
 	switch cause := reach.Of(c).Check(f.r, reach.TagOf(c.Session).Active, p.To, traffic); {
-	case cause == reach.Wall:
+	case cause == router.Wall:
 		f.walled.Add(1)
 		c.Stopped(p, router.ByWall)
 		if p.Kind == stanza.KindPresence && (p.Type == stanza.TypeSubscribe || p.Has(stanza.NSMUC, "x")) {
 			c.Reply(p.ErrorReply(wallError())) // the router drops rejected presence silently, and these await an answer
 		}
 		return wallError()
-	case cause == reach.None, p.Kind == stanza.KindIQ && !p.IsRequest():
+	case cause == router.NoBarrier, p.Kind == stanza.KindIQ && !p.IsRequest():
 		return nil
-	case cause == reach.List && !state.Blocked(state.List(c.State(), c.User()), p.To):
+	case cause == router.PrivacyList && !state.Blocked(state.List(c.State(), c.User()), p.To):
 		e := stanza.NewError(stanza.NotAcceptable, "your privacy list blocks this JID")
 		e.Type = stanza.Cancel
 		return e
@@ -80,7 +80,7 @@ func (f *Feature) filterIn(to router.Recipient, p *stanza.Packet) router.Verdict
 	}
 	rules := reach.Of(c)
 	cause := rules.Check(f.r, 0, p.From, inbound(p))
-	if rules.Privacy != nil && (cause == reach.None || cause == reach.List) {
+	if rules.Privacy != nil && (cause == router.NoBarrier || cause == router.PrivacyList) {
 		cause = f.bySession(c, rules, p, cause)
 	}
 	return f.verdict(cause, p)
@@ -88,14 +88,14 @@ func (f *Feature) filterIn(to router.Recipient, p *stanza.Packet) router.Verdict
 
 // bySession applies the list of the addressed session, or else those of the available ones, of which one must
 // accept the stanza. Without sessions, and for requests that the server answers, the default list has decided.
-func (f *Feature) bySession(c *router.Ctx, rules *reach.Rules, p *stanza.Packet, byDefault reach.Cause) reach.Cause {
+func (f *Feature) bySession(c *router.Ctx, rules *reach.Rules, p *stanza.Packet, byDefault router.Barrier) router.Barrier {
 	if at := c.SessionByResource(p.To.Resource); at != nil {
 		return rules.Check(f.r, reach.TagOf(at).Active, p.From, inbound(p))
 	}
 	cause := byDefault
 	for _, at := range c.Sessions() {
 		if p.Kind == stanza.KindMessage && at.Eligible() || p.Kind == stanza.KindPresence && at.Available() {
-			if cause = rules.Check(f.r, reach.TagOf(at).Active, p.From, inbound(p)); cause == reach.None {
+			if cause = rules.Check(f.r, reach.TagOf(at).Active, p.From, inbound(p)); cause == router.NoBarrier {
 				break
 			}
 		}
@@ -112,27 +112,27 @@ func (f *Feature) accepts(c *router.Ctx, at *router.Attached, p *stanza.Packet) 
 	if carbon, ok := p.Child(stanza.NSCarbons, "received"); ok && from == c.User() {
 		from, _ = jid.Parse(p.Element(carbon).Find(stanza.NSForward, "forwarded").Find(stanza.NSClient, "message").Attr("from"))
 	}
-	return from.IsZero() || reach.Of(c).Check(f.r, reach.TagOf(at).Active, from, inbound(p)) != reach.List
+	return from.IsZero() || reach.Of(c).Check(f.r, reach.TagOf(at).Active, from, inbound(p)) != router.PrivacyList
 }
 
 // bounce returns the decision on a message or a request.
-func bounce(cause reach.Cause) router.Verdict {
+func bounce(cause router.Barrier) router.Verdict {
 	switch cause {
-	case reach.None:
+	case router.NoBarrier:
 		return router.Pass
-	case reach.Wall:
+	case router.Wall:
 		return router.Bounce(wallError()).Because(router.FilteredWall)
-	case reach.Block:
+	case router.Blocklist:
 		return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, "")).Because(router.FilteredBlock)
 	}
 	return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, "")).Because(router.FilteredPrivacyList)
 }
 
-func (f *Feature) verdict(cause reach.Cause, p *stanza.Packet) router.Verdict {
+func (f *Feature) verdict(cause router.Barrier, p *stanza.Packet) router.Verdict {
 	switch {
-	case cause == reach.None, cause == reach.Wall && f.r.CrossesWalls(p):
+	case cause == router.NoBarrier, cause == router.Wall && f.r.CrossesWalls(p):
 		return router.Pass
-	case cause == reach.Wall:
+	case cause == router.Wall:
 		f.walled.Add(1)
 	}
 

@@ -8,7 +8,6 @@ import (
 	"slices"
 
 	roster "muster/feature/contacts/roster/state"
-	"muster/feature/contacts/visible"
 	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -41,7 +40,7 @@ func contactsIn(r *router.Router, who jid.JID, views []groups.View) (all Contact
 		name := []string{v.Name}
 		for _, address := range v.Members {
 			member := jid.MustParse(address)
-			if member == who || !visible.Finds(r, who, member) {
+			if member == who || !r.IsUser(member) || !r.May(who, router.Find, member) {
 				continue
 			}
 

@@ -14,6 +14,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/internal/process/panics"
+	"muster/router"
 )
 
 // rank is the way in which somebody matches, the strongest first.
@@ -61,10 +62,10 @@ func truncate[T interface{ isLoose() bool }](all []T, most int) []T {
 	return kept[:min(len(kept), most)]
 }
 
-// find returns the duties and the people of the asker's domain who match all terms and are not behind an ethical wall,
+// find returns the duties and the users who match all terms and whom the asker may find,
 // inOrder: those with an account here or on a peer cluster, and those of the directory.
 func (f *Feature) find(ctx context.Context, asker jid.JID, t terms) []found {
-	domain, hidden := asker.Domain, func(j jid.JID) bool { return f.r.Separated(asker, j) }
+	domain, hidden := asker.Domain, func(j jid.JID) bool { return !f.r.May(asker, router.Find, j) }
 	ctx, cancel := context.WithTimeout(ctx, patience)
 	defer cancel()
 	cards := make(chan []person.Card, 1)
@@ -119,9 +120,6 @@ func merge(r fsm.Reader, t terms, all []found, cards []person.Card) []found {
 	for _, card := range cards {
 		address := card.Who.String()
 		u, known := user.Get(r, address)
-		if known && !u.Live() {
-			continue
-		}
 		i, ok := at[address]
 		if !ok {
 			i, at[address] = len(all), len(all)

@@ -150,7 +150,7 @@ func (f *Feature) sortByAvailability(members []found, watcher jid.JID) {
 
 // unavailability is 0 for an available user, 1 for one who is away or busy, and 2 for one who looks offline to the watcher.
 func (f *Feature) unavailability(member, watcher jid.JID) int {
-	if !f.r.PresenceStore().Online(member) || !reach.MaySee(f.r, member, watcher) {
+	if !f.r.PresenceStore().Online(member) || !f.r.May(watcher, router.SeePresence, member) {
 		return 2
 	}
 	rows, _ := reach.Visible(f.r, member, watcher)

@@ -35,8 +35,7 @@ func (f *Feature) handleNames(c *router.Ctx, iq *stanza.Packet) {
 		b := stanza.NewBuilder("").Open("names", nsNames)
 		for _, item := range items {
 			j, err := jid.Parse(item.Attr("jid"))
-			otherDomain := j.Domain != iq.From.Domain && !user.IsDuty(f.r.State(), j.String())
-			if err != nil || j.Local == "" || !j.IsBare() || otherDomain || f.r.Separated(iq.From, j) {
+			if err != nil || j.Local == "" || !j.IsBare() || !f.r.May(iq.From, router.Find, j) {
 				continue
 			}
 			if name, late := f.displayName(ctx, j); late {
@@ -54,8 +53,6 @@ func (f *Feature) displayName(ctx context.Context, j jid.JID) (name string, late
 	u, local := user.Get(f.r.State(), j.String())
 	if !local {
 		u.DisplayName, _ = peering.DisplayName(f.r.State(), j.String())
-	} else if !u.Live() {
-		return "", false
 	}
 	if u.DisplayName != "" || f.directory == nil || !f.r.Live().Bool(withDirectory) {
 		return u.DisplayName, false

@@ -5,10 +5,12 @@ import (
 	"encoding/json"
 	"time"
 
+	"muster/feature/contacts/blocking/reach"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
+	"muster/router"
 )
 
 // Peers reaches the peer clusters.
@@ -67,7 +69,7 @@ func (f *Feature) onPeers(ctx context.Context, asker jid.JID, t terms) (all []fo
 		var results []peerResult
 		_ = json.Unmarshal(answer, &results) // a malformed answer counts as none
 		for _, r := range results[:min(len(results), maxFound)] {
-			if j, err := jid.Parse(r.JID); err == nil && r.Text != nil && j.IsBare() && f.peers.Owns(peerID, j) && !f.r.Separated(asker, j) {
+			if j, err := jid.Parse(r.JID); err == nil && r.Text != nil && j.IsBare() && f.peers.Owns(peerID, j) && f.r.May(asker, router.Find, j) {
 				all = append(all, found{j.String(), r.Text, r.rank()})
 			}
 		}
@@ -84,12 +86,12 @@ func (f *Feature) answerPeer(_ context.Context, peerID string, req []byte) ([]by
 	switch {
 	case err != nil || badJID != nil || !q.Terms.enough():
 		return nil, fault.New(fault.BadRequest, peerMethod, "", "a peer cluster sent a malformed search request; check that both clusters run compatible releases")
-	case !f.peers.Owns(peerID, asker) || !f.MayFind(asker):
+	case !f.peers.Owns(peerID, asker) || !reach.MaySearch(f.r, asker):
 		return nil, fault.New(fault.Forbidden, peerMethod, q.Asker, "this user may not search this cluster; see search.who")
 	}
 
 	var results []peerResult
-	unreachable := func(j jid.JID) bool { return f.r.Separated(asker, j) || user.IsDuty(f.r.State(), j.String()) }
+	unreachable := func(j jid.JID) bool { return !f.r.May(asker, router.Find, j) || user.IsDuty(f.r.State(), j.String()) }
 	for _, one := range f.local(asker.Domain, q.Terms, unreachable) {
 		results = append(results, peerResult{one.jid, one.text, one.isLoose(), one.how == byDetails})
 	}

@@ -14,11 +14,10 @@ import (
 	"time"
 
 	"muster/auth/names"
+	"muster/feature/contacts/blocking/reach"
 	"muster/feature/contacts/visible"
-	rolestate "muster/feature/identity/roles/state"
 	"muster/fsm"
 	"muster/fsm/config"
-	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
@@ -101,18 +100,6 @@ func (f *Feature) prepare(context.Context) (more bool, err error) {
 	return false, nil
 }
 
-// MayFind reports whether somebody may search for people.
-func (f *Feature) MayFind(asker jid.JID) bool {
-	u, known := user.Get(f.r.State(), asker.Bare().String())
-	switch f.r.Live().String(visible.Who) {
-	case "everyone":
-		return known || f.r.IsMeshUser(asker.Bare())
-	case "administrators":
-		return known && rolestate.IsClientAdmin(f.r.State(), u)
-	}
-	return false
-}
-
 const (
 	textForbidden = "you are not allowed to search for users"
 	textTooMany   = "too many user searches (search.rate); try again in a few seconds"
@@ -121,7 +108,7 @@ const (
 // Admit is admit for a local user's search over another protocol. Faults: Forbidden, Overloaded.
 func (f *Feature) Admit(asker jid.JID) error {
 	switch {
-	case !f.MayFind(asker):
+	case !reach.MaySearch(f.r, asker):
 		return fault.New(fault.Forbidden, "search", asker.String(), textForbidden)
 	case !f.limiter.allow(asker.Bare(), f.r.Live().Int(searchRate), time.Now()):
 		return fault.New(fault.Overloaded, "search", asker.String(), textTooMany)
@@ -132,7 +119,7 @@ func (f *Feature) Admit(asker jid.JID) error {
 // admit reports whether a request is permitted and within the rate limit. If not, it replies with an error.
 func (f *Feature) admit(c *router.Ctx, iq *stanza.Packet) bool {
 	switch {
-	case !f.MayFind(iq.From) || !f.r.IsLocal(iq.From):
+	case !reach.MaySearch(f.r, iq.From) || !f.r.IsLocal(iq.From):
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, textForbidden)))
 	case !f.limiter.allow(iq.From.Bare(), f.r.Live().Int(searchRate), time.Now()):
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ResourceConstraint, textTooMany)))

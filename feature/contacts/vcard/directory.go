@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"muster/feature/contacts/blocking/reach"
 	rosterstate "muster/feature/contacts/roster/state"
 	details "muster/feature/identity/details/state"
 	"muster/fsm/config"
@@ -26,11 +27,6 @@ type Directory interface {
 	Card(ctx context.Context, who jid.JID) (person.Card, bool)
 }
 
-// Search knows who may look for people.
-type Search interface {
-	MayFind(asker jid.JID) bool
-}
-
 // Node implements pubsub.Completer: newer vCards are in a node (XEP-0292).
 func (*Feature) Node() string { return "urn:xmpp:vcard4" }
 
@@ -41,7 +37,7 @@ func (f *Feature) Completes(owner, asker jid.JID) bool {
 		return false
 	}
 	item, _ := rosterstate.Get(r, owner, asker)
-	return item.Known() || f.search.MayFind(asker)
+	return item.Known() || reach.MaySearch(f.r, asker)
 }
 
 func (f *Feature) readsLDAP() bool {

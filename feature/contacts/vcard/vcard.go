@@ -32,7 +32,6 @@ type Pictures interface {
 // Feature serves vCards.
 type Feature struct {
 	pictures  Pictures
-	search    Search
 	r         *router.Router
 	directory Directory
 }
@@ -40,8 +39,8 @@ type Feature struct {
 var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
-func New(pictures Pictures, search Search) *Feature {
-	return &Feature{pictures: pictures, search: search}
+func New(pictures Pictures) *Feature {
+	return &Feature{pictures: pictures}
 }
 
 // Name implements router.Feature.

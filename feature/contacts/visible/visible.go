@@ -17,7 +17,6 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
-	"muster/fsm/user"
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
 	"muster/router"
@@ -163,19 +162,8 @@ func heldGroups(r fsm.Reader) map[string]bool {
 func EachMemberFor(r *router.Router, id string, asker jid.JID, fn func(member jid.JID) bool) {
 	groups.EachMember(r.State(), id, "", func(m groups.Member) bool {
 		member := jid.MustParse(m.JID)
-		return m.Restricted || m.Disabled || !Finds(r, asker, member) || fn(member)
+		return m.Restricted || m.Disabled || !r.IsUser(member) || !r.May(asker, router.Find, member) || fn(member)
 	})
-}
-
-// Finds reports whether a user's search can find a local account: it is enabled, in the same IM domain and behind no
-// ethical wall.
-func Finds(r *router.Router, asker, member jid.JID) bool {
-	if member.Domain != asker.Domain || r.Separated(asker, member) {
-		return false
-	}
-
-	status, local := user.StatusOf(r.State(), member.String())
-	return local && status.Live()
 }
 
 // HasMemberFor reports whether EachMemberFor finds anybody. To the user, any other group does not exist.

@@ -291,7 +291,7 @@ func (f *Feature) bounce(p *stanza.Packet, err error) {
 		e = given
 	}
 	if reply := p.ErrorReply(e); reply != nil {
-		if f.r.Separated(p.From, p.To) && f.r.IsLocal(p.From) { // the wall would drop an error from the remote JID
+		if !f.r.May(p.From, router.Route, p.To) && f.r.IsLocal(p.From) { // the wall would drop an error from the remote JID
 			reply.From = jid.JID{Domain: p.From.Domain}
 		}
 		f.r.RoutePacket(reply)

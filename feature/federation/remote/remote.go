@@ -131,7 +131,7 @@ func (f *Feature) domains() (all []string) {
 
 // transmit hands a stanza to its recipient's transport.
 func (f *Feature) transmit(p *stanza.Packet, id router.Transfer, done func(error)) {
-	if f.r.Separated(p.From, p.To) && !f.r.CrossesWalls(p) {
+	if !f.r.May(p.From, router.Route, p.To) && !f.r.CrossesWalls(p) {
 		e := stanza.NewError(stanza.PolicyViolation, router.WallText)
 		e.Type = stanza.Cancel
 		if !p.IsError() || !f.inTransit(p) || !f.r.IsPeer(p.From) || !bytes.Contains(p.Inner, []byte(router.WallText)) {

@@ -181,7 +181,7 @@ func (f *Feature) FetchAccess(u, watcher jid.JID) sipdomain.Access { return f.ac
 func (f *Feature) access(u, watcher jid.JID, fetch bool) sipdomain.Access {
 	account, _ := user.Get(f.r.State(), u.String())
 	switch item, _ := roster.Own(f.r.State(), u, watcher); {
-	case !account.Active() || !account.Presence || f.r.Separated(u, watcher):
+	case !account.Active() || !account.Presence || !f.r.May(watcher, router.Route, u):
 		return sipdomain.Denied
 	case (fetch || item.Sub.HasFrom()) && reach.Authorized(f.r, u, watcher):
 		return sipdomain.Allowed
@@ -193,7 +193,7 @@ func (f *Feature) access(u, watcher jid.JID, fetch bool) sipdomain.Access {
 
 // Watches reports whether an enabled user has, or has requested, a subscription to a contact.
 func (f *Feature) Watches(u, contact jid.JID) (subscribed, requested bool) {
-	if account, _ := user.Get(f.r.State(), u.String()); !account.Active() || f.r.Separated(u, contact) {
+	if account, _ := user.Get(f.r.State(), u.String()); !account.Active() || !f.r.May(u, router.Route, contact) {
 		return false, false
 	}
 	item, _ := roster.Own(f.r.State(), u, contact)

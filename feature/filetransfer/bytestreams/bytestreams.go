@@ -141,7 +141,7 @@ func (f *Feature) handle(c *router.Ctx, iq *stanza.Packet) {
 
 func (f *Feature) walled(initiator jid.JID, target string) bool {
 	j, err := jid.Parse(target)
-	return err == nil && f.r.Separated(initiator, j)
+	return err == nil && !f.r.May(initiator, router.Route, j)
 }
 
 // streamName is by what both clients name their stream when they connect (XEP-0065 section 5.3.2).

@@ -39,8 +39,7 @@ func (f *Feature) scheduleWalledRetractions(reg *router.Registry) {
 
 	// A room refuses a user whom a wall has removed like any other non-occupant.
 	reg.Pipeline.Observe.Add(func(c *router.Ctx, p *stanza.Packet) {
-		walls := f.r.Walls()
-		if walls != nil && p.Type == stanza.TypeGroupchat && walls.Covers(c.User()) {
+		if p.Type == stanza.TypeGroupchat && f.r.BehindWall(c.User()) {
 			w.add(c, p)
 		}
 	})

@@ -2,7 +2,6 @@ package archive
 
 import (
 	"bytes"
-	"slices"
 	"time"
 
 	message "muster/feature/messaging/message/state"
@@ -38,11 +37,12 @@ func ForwardCrossesWall(r *router.Router, p *stanza.Packet, forwarder, reader ji
 	}
 
 	name := author.Bare().String()
-	names := possibleAuthors(r.State(), &message.Message{From: name, Time: written})
+	m := &message.Message{From: name, Time: written}
+	names := possibleAuthors(r.State(), m)
 	if user.Exists(r.State(), name) { // a user's archive has the present JID of a renamed author
 		names = append(names, name)
 	}
-	return slices.ContainsFunc(names, func(name string) bool { return separatedFromAuthor(r, walls, reader, name) })
+	return !mayRead(r, reader, m, names)
 }
 
 // RefuseForward returns the error for a message that must not be forwarded to a reader, and records the attempt.

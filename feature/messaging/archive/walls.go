@@ -1,9 +1,9 @@
 package archive
 
 import (
+	"slices"
 	"time"
 
-	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
@@ -18,38 +18,23 @@ const clockSkew = 10 * time.Second
 // WithinWalls narrows a match of room messages to those whose authors no ethical wall separates from a reader. match may be nil.
 // A room's archive keeps the JID that a renamed author had at the time.
 func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) bool) func(*message.Message) bool {
-	walls := r.Walls()
-	if walls == nil || !walls.Covers(reader) {
+	if !r.BehindWall(reader) {
 		return match
 	}
 	return func(m *message.Message) bool {
-		for _, name := range possibleAuthors(r.State(), m) {
-			if separatedFromAuthor(r, walls, reader, name) {
-				return false
-			}
-		}
-		if archivedForwardCrossesWall(r, m, reader) {
+		if !mayRead(r, reader, m, possibleAuthors(r.State(), m)) || archivedForwardCrossesWall(r, m, reader) {
 			return false
 		}
 		return match == nil || match(m)
 	}
 }
 
-// separatedFromAuthor judges a deleted author by the groups that the account had. If those are unknown, it may have been
-// on either side.
-func separatedFromAuthor(r *router.Router, walls router.Walls, reader jid.JID, name string) bool {
-	author, err := jid.Parse(name)
-	if err != nil {
-		return false
-	}
-	if author.Local == "" || user.Exists(r.State(), name) {
-		return walls.Separates(reader, author)
-	}
-
-	if ids, known := groups.OfDeleted(r.State(), name); known {
-		return walls.SeparatesDeleted(reader, author, ids)
-	}
-	return r.IsLocal(author) || walls.Separates(reader, author)
+// mayRead reports whether a reader may read a message whichever of some accounts wrote it.
+func mayRead(r *router.Router, reader jid.JID, m *message.Message, accounts []string) bool {
+	from, _ := jid.Parse(m.From) // zero: on no side
+	return !slices.ContainsFunc(accounts, func(account string) bool {
+		return !r.MayRead(reader, router.Author{JID: from, Account: account, Written: m.Time})
+	})
 }
 
 // possibleAuthors returns the present names of all accounts that had a message's JID within clockSkew of its time. The

@@ -186,8 +186,8 @@ const textToDuty = "a bot cannot write to a duty; send the message to a room or 
 
 func (f *Feature) checkRecipient(c *router.Ctx, p *stanza.Packet) error {
 	switch reach.Of(c).Check(f.r, 0, p.To, blocking.Other) {
-	case reach.None:
-	case reach.Wall:
+	case router.NoBarrier:
+	case router.Wall:
 		c.Stopped(p, router.ByWall)
 		return refusal(fault.Forbidden, router.WallText)
 	default:

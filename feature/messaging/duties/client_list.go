@@ -47,7 +47,7 @@ func (f *Feature) listForClient(c *router.Ctx, iq *stanza.Packet) {
 	b := stanza.NewBuilder("").Open("duties", namespace)
 	for _, d := range state.All(r) {
 		member := d.Eligible(r, me.String())
-		if !member && f.r.Separated(me, d.JID) {
+		if !member && !f.r.May(me, router.Route, d.JID) {
 			continue
 		}
 
@@ -56,7 +56,7 @@ func (f *Feature) listForClient(c *router.Ctx, iq *stanza.Packet) {
 			b.Attr("room", room.String())
 		}
 		for _, h := range d.Holders(r) {
-			if !f.r.Separated(me, h.JID) {
+			if f.r.May(me, router.SeeHolder, h.JID) {
 				b.Leaf("holder", "", "jid", h.JID.String(), "name", h.Name, "until", endtime.Format(h.Until))
 			}
 		}
@@ -71,7 +71,7 @@ func (f *Feature) listForClient(c *router.Ctx, iq *stanza.Packet) {
 func (f *Feature) writeConversations(b *stanza.Builder, d state.Duty, holder jid.JID) {
 	for _, w := range f.byWait(d) {
 		asker := roomstate.AskerOf(f.r.State(), w.room)
-		if f.r.Separated(holder, asker) {
+		if !f.r.May(holder, router.ShareRoom, asker) {
 			continue
 		}
 
@@ -99,7 +99,7 @@ func (f *Feature) membersForClient(c *router.Ctx, iq *stanza.Packet) {
 
 	b := stanza.NewBuilder("").Open("members", namespace)
 	for _, who := range d.Members(c.State()) {
-		if who != c.User() && !f.r.Separated(c.User(), who) {
+		if who != c.User() && f.r.May(c.User(), router.Pick, who) {
 			b.Leaf("member", "", "jid", who.String(), "name", state.NameOf(c.State(), who))
 		}
 	}

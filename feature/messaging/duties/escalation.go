@@ -60,7 +60,7 @@ func (f *Feature) escalateIfDue(ctx context.Context, d state.Duty, w waiting) er
 	}
 
 	asker := roomstate.AskerOf(f.r.State(), w.room)
-	canAnswer := func(who jid.JID) bool { return who != asker && !f.r.Separated(asker, who) }
+	canAnswer := func(who jid.JID) bool { return who != asker && f.r.May(asker, router.ShareRoom, who) }
 	vacant := !slices.ContainsFunc(d.Holders(f.r.State()), func(h state.Holder) bool { return canAnswer(h.JID) })
 	due := w.Since
 	if !vacant {

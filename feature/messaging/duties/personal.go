@@ -73,7 +73,7 @@ func (f *Feature) startOwn(ctx context.Context, in *ownDuty) (*startedConversati
 	if err != nil {
 		return nil, err
 	}
-	if f.r.Separated(caller, d.JID) {
+	if !f.r.May(caller, router.Route, d.JID) {
 		return nil, fault.New(fault.Forbidden, "duty", "duty", router.WallText)
 	}
 
@@ -108,7 +108,7 @@ func (f *Feature) handOverOwn(ctx context.Context, in *ownHandover) (*operation.
 		return nil, err
 	}
 	_, to := callerAnd(ctx, in.To)
-	if f.r.Separated(caller, to) {
+	if !f.r.May(caller, router.Route, to) {
 		return nil, fault.New(fault.Forbidden, "duty", "to", router.WallText)
 	}
 

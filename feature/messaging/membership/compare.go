@@ -9,6 +9,7 @@ import (
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/router"
 )
 
 // pair is a room and a user, as bare JIDs.
@@ -102,7 +103,6 @@ func (f *Feature) admits(in *room, who jid.JID, is rooms.Affiliation) bool {
 	if is == rooms.Outcast || in.Config.MembersOnly && is < rooms.Member {
 		return false
 	}
-	walls := f.r.Walls()
-	return is == rooms.Owner || walls == nil || !walls.Covers(who) ||
-		!slices.ContainsFunc(in.owners(), func(owner jid.JID) bool { return walls.Separates(who, owner) })
+	return is == rooms.Owner || !f.r.BehindWall(who) ||
+		!slices.ContainsFunc(in.owners(), func(owner jid.JID) bool { return !f.r.May(who, router.ShareRoom, owner) })
 }

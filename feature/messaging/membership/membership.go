@@ -187,7 +187,7 @@ func (f *Feature) blocks(u update) bool {
 	rules := reach.Load(f.r.State(), jid.MustParse(u.User))
 	stops := func(name string) bool {
 		from, err := jid.Parse(name)
-		return err == nil && rules.Check(f.r, 0, from, blocking.Message) != reach.None
+		return err == nil && rules.Check(f.r, 0, from, blocking.Message) != router.NoBarrier
 	}
 	return stops(u.Room) || stops(u.Inviter)
 }

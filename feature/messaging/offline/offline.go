@@ -176,7 +176,7 @@ func show(c *router.Ctx, iq *stanza.Packet, numbers []uint64) {
 			c.Reply(iq.ErrorReply(stanza.NewError(stanza.ResourceConstraint, "too many messages for one request; retrieve them individually")))
 			return
 		}
-		if p, err := stanza.ParsePacket(m.XML); err == nil && !c.Router().Separated(c.User(), p.From) {
+		if p, err := stanza.ParsePacket(m.XML); err == nil && c.Router().May(c.User(), router.Route, p.From) {
 			out = append(out, viewed(p, &m, c.User()))
 		}
 	}

@@ -11,15 +11,15 @@ import (
 
 // barrier applies the ethical walls to one node.
 type barrier struct {
-	walls   router.Walls // nil: there are none
+	r       *router.Router
 	service bool
 	creator jid.JID // of a PEP node, its account; zero: deleted
 	owners  []jid.JID
 }
 
 func barrierOf(r *router.Router, holder jid.JID, n state.Node) barrier {
-	b := barrier{walls: r.Walls(), service: n.Service, creator: holder}
-	if b.walls != nil && n.Service {
+	b := barrier{r: r, service: n.Service, creator: holder}
+	if r.Walls() != nil && n.Service {
 		b.creator, b.owners = n.Creator, state.Owners(r.State(), holder, n.Name)
 	}
 	return b
@@ -27,25 +27,25 @@ func barrierOf(r *router.Router, holder jid.JID, n state.Node) barrier {
 
 // closes reports whether a wall separates a JID from the node's creator or, unless it is an owner itself, from an owner.
 func (b barrier) closes(who jid.JID) bool {
-	if b.walls == nil {
+	if !b.r.BehindWall(who) {
 		return false
 	}
 	across := func(other jid.JID) bool {
-		return !other.IsZero() && other != who.Bare() && b.walls.Separates(who, other)
+		return !other.IsZero() && !b.r.May(who, router.ShareRoom, other)
 	}
 	return across(b.creator) || !slices.Contains(b.owners, who.Bare()) && slices.ContainsFunc(b.owners, across)
 }
 
 // hides reports whether a wall separates a JID from an item's publisher. A deleted publisher may have been on either side.
 func (b barrier) hides(who jid.JID, it state.Item) bool {
-	if b.walls == nil {
+	if !b.r.BehindWall(who) {
 		return false
 	}
 	author, err := jid.Parse(it.Author)
 	if err != nil {
-		return b.service && b.walls.Covers(who)
+		return b.service
 	}
-	return author != who.Bare() && b.walls.Separates(who, author)
+	return !b.r.MayRead(who, router.Author{JID: author, Account: it.Author, Written: it.Time})
 }
 
 // stops reports whether a JID may not be notified of an event.
@@ -61,7 +61,7 @@ func lastFor(c *router.Ctx, holder jid.JID, n state.Node, who jid.JID) (state.It
 
 // walled refuses a request for a service node on the other side of a wall. Requests to accounts pass the stanza filters.
 func (q *request) walled() *stanza.Error {
-	if q.c.Router().Walls() == nil || !q.service() || q.action.Local == "unsubscribe" {
+	if !q.c.Router().BehindWall(q.asker) || !q.service() || q.action.Local == "unsubscribe" {
 		return nil
 	}
 	if n, ok := state.GetNode(q.c.State(), q.c.User(), q.node); !ok || !barrierOf(q.c.Router(), q.c.User(), n).closes(q.asker) {

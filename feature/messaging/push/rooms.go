@@ -197,7 +197,7 @@ func (f *Feature) mayNotify(m roomMessage, who jid.JID) bool {
 	if archive.ForwardCrossesWall(f.r, m.p, author, who) {
 		return false
 	}
-	return (who != author || m.p.Has(stanza.NSBot, "bot")) && !f.r.Separated(author, who)
+	return (who != author || m.p.Has(stanza.NSBot, "bot")) && f.r.May(author, router.ShareRoom, who)
 }
 
 // notifyMember sends the notifications for a member whose home node this is.

@@ -73,7 +73,7 @@ func (r *room) listRequests(c *router.Ctx, iq *stanza.Packet, who access) {
 			if isAsked {
 				asked[q.ID] = reader
 			}
-			if !q.Closed && (isAsked || seesProgress(q)) && !r.f.r.Separated(iq.From, authorOf(control, q)) {
+			if !q.Closed && (isAsked || seesProgress(q)) && r.f.r.May(iq.From, router.ShareRoom, authorOf(control, q)) {
 				concerning, ids = append(concerning, q), append(ids, q.Message)
 			}
 		})
@@ -171,7 +171,7 @@ func (r *room) listMissing(c *router.Ctx, iq *stanza.Packet, who access, q acks.
 				return true
 			}
 
-			if account, exists := accountOf(control, q, reader); exists && !r.f.r.Separated(iq.From, account) {
+			if account, exists := accountOf(control, q, reader); exists && r.f.r.May(iq.From, router.ShareRoom, account) {
 				b.Leaf("user", "", "jid", account.String(), "name", nameOf(account))
 			}
 			listed++
@@ -201,7 +201,7 @@ func (r *room) remind(c *router.Ctx, iq *stanza.Packet, q acks.Request) {
 				return true
 			}
 			who, exists := accountOf(control, q, reader)
-			if !exists || !isActivePerson(control, who.String()) || r.f.r.Separated(iq.From, who) || r.f.refuses(who, iq.From.Bare()) {
+			if !exists || !r.f.r.May(iq.From.Bare(), router.Contact, who) {
 				return true
 			}
 

@@ -8,14 +8,12 @@ import (
 	"strconv"
 	"time"
 
-	bots "muster/feature/identity/bots/state"
 	acks "muster/feature/messaging/acknowledgements/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
 	"muster/feature/records/capture"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
-	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
@@ -103,7 +101,7 @@ func withClientIDs(earlier []string, p *stanza.Packet) []string {
 func (r *room) readers(c *router.Ctx, author jid.JID, people map[string]bool) (all []acks.Reader) {
 	for name := range people { // order: independent rows
 		who := jid.MustParse(name)
-		if !r.f.canRead(author, who) {
+		if !r.f.r.May(author, router.Pick, who) {
 			continue
 		}
 
@@ -114,16 +112,6 @@ func (r *room) readers(c *router.Ctx, author jid.JID, people map[string]bool) (a
 		}
 	}
 	return all
-}
-
-// canRead excludes disabled users, bots and the users whom an ethical wall separates from an author.
-func (f *Feature) canRead(author, who jid.JID) bool {
-	return !f.r.Separated(author, who) && (!f.r.IsLocal(who) || isActivePerson(f.r.State(), who.String()))
-}
-
-func isActivePerson(r fsm.Reader, name string) bool {
-	status, exists := user.StatusOf(r, name)
-	return exists && status.Live() && bots.BotID(r, name) == 0 && !user.IsDuty(r, name)
 }
 
 // acknowledgeAtAccount takes a local user's acknowledgement in the user's own actor, so that a crowd does not queue at the room.
@@ -177,7 +165,7 @@ func (f *Feature) writeAcknowledgement(ctx context.Context, client, room jid.JID
 
 	control, reader := f.r.State(), client.Bare()
 	author, occupant := authorOf(control, q), occupantID(control, room, reader)
-	if f.r.Separated(reader, author) {
+	if !f.r.May(reader, router.ShareRoom, author) {
 		return nil, fault.New(fault.Forbidden, "room.acknowledge", "", router.WallText)
 	}
 

@@ -169,7 +169,7 @@ func (r *room) affiliate(c *router.Ctx, from jid.JID, item *stanza.Element, name
 		return p, stanza.NewError(stanza.NotAcceptable, "a room cannot be affiliated with a room")
 	}
 	p = state.Person{JID: who.Bare().String(), Affiliation: is, Reason: item.Find(stanza.NSMUCAdmin, "reason").Text()}
-	if r.f.r.Separated(from, who) {
+	if !r.f.r.May(from, router.ShareRoom, who) {
 		p.Reason = ""
 	}
 	if is >= state.Member && item.Attr("jid") != "" {

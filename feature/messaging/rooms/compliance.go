@@ -181,7 +181,7 @@ func (r *room) reasonRecords(iq *stanza.Packet, items []*stanza.Element) (all []
 		if o := r.nicks[item.Attr("nick")]; o != nil && (to.IsZero() || item.Attr("affiliation") == "") {
 			to = o.user
 		}
-		if item.Find(stanza.NSMUCAdmin, "reason").Text() == "" || !r.f.recorder.Covers(r.jid, iq.From, to) || r.f.r.Separated(iq.From, to) {
+		if item.Find(stanza.NSMUCAdmin, "reason").Text() == "" || !r.f.recorder.Covers(r.jid, iq.From, to) || !r.f.r.May(iq.From, router.ShareRoom, to) {
 			continue
 		}
 		query := stanza.Element{Space: stanza.NSMUCAdmin, Local: "query", Children: []stanza.Node{{Elem: item}}}

@@ -159,7 +159,7 @@ func (r *room) storeQuestion(c *router.Ctx, q *question, o *occupant, out *stanz
 		done(nil)
 		return
 	}
-	if d, ok := duties.OfRoom(c.State(), r.jid); ok && r.f.r.Separated(asker, d.JID) {
+	if d, ok := duties.OfRoom(c.State(), r.jid); ok && !r.f.r.May(asker, router.Route, d.JID) {
 		c.Stopped(q.packet, router.ByWall)
 		done(stanza.NewError(stanza.Forbidden, router.WallText))
 		return

@@ -166,7 +166,7 @@ func (r *room) inviteAbsent(c *router.Ctx, p *stanza.Packet) {
 
 	var invited []string
 	for _, who := range due {
-		if who == inviter || r.f.apart(author, who) {
+		if who == inviter || !r.f.r.May(author, router.Introduce, who) {
 			continue
 		}
 
@@ -181,16 +181,16 @@ func (r *room) inviteAbsent(c *router.Ctx, p *stanza.Packet) {
 
 // mayRemind excludes a member who has left by deleting the bookmark. Closing a group chat only turns off its autojoin.
 func (r *room) mayRemind(c *router.Ctx, who jid.JID) bool {
-	if account, local := user.Get(c.State(), who.String()); local {
+	if user.Exists(c.State(), who.String()) {
 		_, bookmarked := pubsub.GetItem(c.State(), who, pubsub.BookmarksNode, r.jid.String())
 		left := !bookmarked && memberships.Bookmarked(c.State(), r.jid.String(), who.String())
 		keepsOffline, _, _ := config.Effective(c.State(), "offline.enabled", 0)
 		wouldBounce := keepsOffline == "false" && !r.f.r.PresenceStore().Online(who)
-		if left || wouldBounce || !account.Live() {
+		if left || wouldBounce {
 			return false
 		}
 	}
-	return !r.f.refuses(who, r.jid) && r.access(c, who).may(toStay)
+	return r.f.r.May(r.jid, router.Contact, who) && r.access(c, who).may(toStay)
 }
 
 // reminder waits for an offline member, but stays out of the archive. Its reason is all that some clients show of the title.

@@ -45,21 +45,6 @@ func (r *room) members(c *router.Ctx) (all []jid.JID) {
 	return all
 }
 
-func disabled(c *router.Ctx, who jid.JID) bool {
-	status, local := user.StatusOf(c.State(), who.String())
-	return local && !status.Live()
-}
-
-// refuses reports whether a user's blocklist or privacy list stops messages from a JID.
-func (f *Feature) refuses(who, from jid.JID) bool {
-	return !f.r.FilterPersisted(who, &stanza.Packet{Kind: stanza.KindMessage, From: from, To: who}).Passes()
-}
-
-// apart reports whether an ethical wall or either user's block lies between two users.
-func (f *Feature) apart(a, b jid.JID) bool {
-	return f.r.Separated(a, b) || f.refuses(a, b) || f.refuses(b, a)
-}
-
 // memberName returns the JID if the member or a reader is federated, because those get no display names.
 func (r *room) memberName(c *router.Ctx, who jid.JID, readers ...jid.JID) string {
 	if r.f.isRemote(who) || slices.ContainsFunc(readers, r.f.isRemote) {
@@ -78,7 +63,7 @@ func (r *room) groupChatTitle(c *router.Ctx, viewer jid.JID) string {
 
 	var names []string
 	for _, who := range r.members(c) {
-		if who != viewer.Bare() && !disabled(c, who) && !r.f.apart(viewer.Bare(), who) {
+		if who != viewer.Bare() && r.f.r.May(viewer.Bare(), router.Introduce, who) {
 			names = append(names, r.memberName(c, who, viewer))
 		}
 	}
@@ -117,8 +102,8 @@ func (r *room) announceAdded(c *router.Ctx, who jid.JID) {
 
 	members := r.members(c)
 	name := r.memberName(c, who, members...)
-	withheld := r.config.MemberList != 0 || disabled(c, who) || r.keptOut(c, who)
-	if withheld || slices.ContainsFunc(members, func(other jid.JID) bool { return r.f.apart(who, other) }) {
+	withheld := r.config.MemberList != 0 || r.keptOut(c, who)
+	if withheld || slices.ContainsFunc(members, func(other jid.JID) bool { return !r.f.r.May(other, router.Introduce, who) }) {
 		name = ""
 	}
 

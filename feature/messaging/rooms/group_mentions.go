@@ -63,7 +63,7 @@ func (f *Feature) membersAmong(g visible.Group, people map[string]bool, author j
 
 	control := f.r.State()
 	add := func(name string) {
-		if name != author.String() && f.canRead(author, jid.MustParse(name)) {
+		if name != author.String() && f.r.May(author, router.Pick, jid.MustParse(name)) {
 			all = append(all, name)
 		}
 	}

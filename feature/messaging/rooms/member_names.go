@@ -33,7 +33,7 @@ func (r *room) nameWriter(c *router.Ctx, iq *stanza.Packet) func(b *stanza.Build
 
 	return func(b *stanza.Builder, member string) {
 		who, err := jid.Parse(member)
-		if left <= 0 || err != nil || r.f.r.Separated(iq.From, who) {
+		if left <= 0 || err != nil || !r.f.r.May(iq.From, router.ShareRoom, who) {
 			return
 		}
 

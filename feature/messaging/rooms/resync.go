@@ -143,7 +143,7 @@ func (r *room) repeatPresence(c *router.Ctx, changed map[string]time.Time, hande
 		if who, err := jid.Parse(left.User); failed && err == nil && time.Since(left.Time) < flightWindow && (o == nil || !o.broadcast) {
 			skip := func(s *seat) bool {
 				behind := s.unconfirmed()
-				return s.who == o || s.welcomed > left.Serial || behind != 0 && behind < left.Serial || r.f.r.Separated(who, s.who.user)
+				return s.who == o || s.welcomed > left.Serial || behind != 0 && behind < left.Serial || !r.f.r.May(who, router.ShareRoom, s.who.user)
 			}
 			r.spread(c, slices.DeleteFunc(r.everybody(), skip), r.stepped(r.departedView(c, nick), nil, left.repeat()))
 		}

@@ -19,22 +19,22 @@ func (r *room) walled(c *router.Ctx, who jid.JID, personal state.Affiliation) bo
 	}
 	x, own := r.indexWalls(c, walls), r.users[who.Bare()]
 	for _, side := range x.sides {
-		if first := side[0]; (len(own) == 0 || first.arrival < own[0].arrival) && walls.Separates(who, first.user) {
+		if first := side[0]; (len(own) == 0 || first.arrival < own[0].arrival) && !r.f.r.May(who, router.ShareRoom, first.user) {
 			return true
 		}
 	}
-	return personal != state.Owner && slices.ContainsFunc(x.owners, func(owner jid.JID) bool { return walls.Separates(who, owner) })
+	return personal != state.Owner && slices.ContainsFunc(x.owners, func(owner jid.JID) bool { return !r.f.r.May(who, router.ShareRoom, owner) })
 }
 
 // behindWall reports whether a list of members omits one for its reader. An owner can name a group as poster, and would
 // otherwise see the members that user search hides.
 func (r *room) behindWall(c *router.Ctx, member string, reader jid.JID) bool {
-	if c.Router().Walls() == nil {
+	if !r.f.r.BehindWall(reader) {
 		return false
 	}
 
 	who, err := jid.Parse(member)
-	return err == nil && r.f.r.Separated(reader, who) && state.PersonOf(c.State(), r.jid, who).JID == state.ByGroup
+	return err == nil && !r.f.r.May(reader, router.ShareRoom, who) && state.PersonOf(c.State(), r.jid, who).JID == state.ByGroup
 }
 
 // refuseForward refuses a forwarded message whose author an ethical wall separates from an occupant or an owner.
@@ -104,8 +104,7 @@ func (r *room) indexWalls(c *router.Ctx, walls router.Walls) *wallIndex {
 
 // keptOut is walled for a user whose affiliation is not known yet.
 func (r *room) keptOut(c *router.Ctx, who jid.JID) bool {
-	walls := c.Router().Walls()
-	return walls != nil && walls.Covers(who) && r.walled(c, who, r.personal(c, who.Bare()))
+	return r.f.r.BehindWall(who) && r.walled(c, who, r.personal(c, who.Bare()))
 }
 
 func (f *Feature) wallsChanged(router.WallChange) {

@@ -26,7 +26,7 @@ type barriersKey struct{}
 
 // walled reports whether a wall stops a stanza of a peer's room.
 func (f *Feature) walled(c *router.Ctx, p *stanza.Packet) bool {
-	if w := f.r.Walls(); w == nil || !w.Covers(p.To) || !f.r.IsPeerService(p.From) {
+	if !f.r.BehindWall(p.To) || !f.r.IsPeerService(p.From) {
 		return false
 	}
 	all := *router.Value(c.Actor, barriersKey{}, func() *map[jid.JID]*barrier { return &map[jid.JID]*barrier{} })
@@ -82,7 +82,7 @@ func realItem(p *stanza.Packet) *stanza.Element {
 // discloses reports whether a presence has the real JID of an occupant whom a wall separates from its recipient.
 func (f *Feature) discloses(p *stanza.Packet) bool {
 	who, err := jid.Parse(realItem(p).Attr("jid"))
-	return err == nil && who.Bare() != p.To.Bare() && f.r.Separated(p.To, who)
+	return err == nil && who.Bare() != p.To.Bare() && !f.r.May(p.To, router.ShareRoom, who)
 }
 
 // remove takes a client out of the room and sends it a notice, which is from its occupant JID.

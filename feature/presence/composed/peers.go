@@ -5,11 +5,11 @@ import (
 	"slices"
 	"strings"
 
-	"muster/feature/contacts/blocking/reach"
 	"muster/feature/presence/absence"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/sip/pidf"
+	"muster/router"
 	"muster/router/presencestore"
 )
 
@@ -48,7 +48,7 @@ func (f *Feature) ViewOf(u, watcher jid.JID) View {
 	if v.Document == nil {
 		inputs := f.Inputs(u)
 		v.Document, v.Absence = f.document(u, inputs), f.noticeWith(u, f.Compose(inputs))
-	} else if v.Authorized && StateShown(v.Document) == Offline && reach.MaySeeOffline(f.router, u, watcher) {
+	} else if v.Authorized && StateShown(v.Document) == Offline && f.router.May(watcher, router.SeeAbsence, u) {
 		v.Absence = f.absences.Of(u)
 	}
 	return v
@@ -57,7 +57,7 @@ func (f *Feature) ViewOf(u, watcher jid.JID) View {
 // PeerView returns what a watcher may see of a peer's user, under this cluster's walls too. The document is never nil.
 func (f *Feature) PeerView(u, watcher jid.JID) View {
 	v := f.peers.View(u, watcher.Bare())
-	if v.Document == nil || f.router.Separated(u, watcher) {
+	if v.Document == nil || !f.router.May(u, router.Route, watcher) {
 		v.Document, v.Absence = f.document(u, nil), absence.Notice{}
 		return v
 	}

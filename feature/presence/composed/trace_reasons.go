@@ -7,6 +7,7 @@ import (
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
 	"muster/internal/phrase"
+	"muster/router"
 )
 
 var (
@@ -58,21 +59,21 @@ func (t tracer) policy(client jid.JID, active uint64) string {
 
 	inbound := own.Check(r, active, t.contact, blocking.PresenceIn)
 	for _, row := range rows { // a rule can name one resource
-		if inbound == reach.None {
+		if inbound == router.NoBarrier {
 			inbound = own.Check(r, active, t.contact.WithResource(row.Resource), blocking.PresenceIn)
 		}
 	}
 
 	switch {
-	case visible && inbound == reach.None:
+	case visible && inbound == router.NoBarrier:
 		return ""
 	case !t.seesPolicy:
 		return textPolicy.Text()
-	case inbound == reach.Wall:
+	case inbound == router.Wall:
 		return textWall.Text()
-	case inbound == reach.Block:
+	case inbound == router.Blocklist:
 		return textWatcherBlocks.Text()
-	case inbound == reach.List:
+	case inbound == router.PrivacyList:
 		return textWatcherList.Text()
 	case blocking.Blocked(theirs.Blocked, client):
 		return textContactBlocks.Text()

@@ -12,8 +12,8 @@ import (
 
 // Composed presence as one watcher may see it, under walls, privacy lists and invisibility.
 
-// Shows reports whether a watcher may see all of a user's presence now: see reach.MaySee.
-func (f *Feature) Shows(u, watcher jid.JID) bool { return reach.MaySee(f.router, u, watcher) }
+// Shows reports whether a watcher may see all of a user's presence now.
+func (f *Feature) Shows(u, watcher jid.JID) bool { return f.router.May(watcher, router.SeePresence, u) }
 
 // Authorized reports whether a watcher may hold a subscription to a user: see reach.Authorized.
 func (f *Feature) Authorized(u, watcher jid.JID) bool {
@@ -26,7 +26,7 @@ func (f *Feature) Authorized(u, watcher jid.JID) bool {
 // Ignores reports whether a watcher's own blocklist or default privacy list keeps out a user's presence, or a wall does.
 func (f *Feature) Ignores(watcher, u jid.JID) bool {
 	rules := reach.Load(f.router.State(), watcher)
-	return rules.Check(f.router, 0, u, blocking.PresenceIn) != reach.None
+	return rules.Check(f.router, 0, u, blocking.PresenceIn) != router.NoBarrier
 }
 
 // Concealed returns the document for a watcher who may not see all of a user's presence; nil for any other watcher.

@@ -11,7 +11,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/contacts/blocking/reach"
 	"muster/feature/presence/choices"
 	"muster/feature/presence/composed"
 	"muster/feature/presence/endtime"
@@ -134,9 +133,9 @@ func (f *Feature) factsFor(u, sender jid.JID) facts {
 	case !f.router.IsMeshUser(sender.Bare()):
 	case sender.Bare() == u:
 		return f.factsOf(u)
-	case reach.MaySee(f.router, u, sender):
+	case f.router.May(sender, router.SeePresence, u):
 		return f.factsOf(u).shown()
-	case reach.MaySeeOffline(f.router, u, sender):
+	case f.router.May(sender, router.SeeAbsence, u):
 		return facts{status: f.choices.StatusOf(f.router.State(), u), alerts: f.choices.AlertsOf(f.router.State(), u)}
 	}
 	return facts{}

@@ -57,7 +57,7 @@ func seen(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "subscribe to the user's presence first")))
 	case len(visible) > 0:
 		c.Reply(iq.Result(render(0, "")))
-	case known && rules.Check(c.Router(), 0, iq.From, blocking.PresenceOut) == reach.None:
+	case known && rules.Check(c.Router(), 0, iq.From, blocking.PresenceOut) == router.NoBarrier:
 		c.Reply(iq.Result(render(time.Since(at), status)))
 	default:
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))

@@ -209,7 +209,7 @@ func (f *Feature) notify(c *router.Ctx, at *router.Attached, subject jid.JID) {
 	}
 	inner, available, authorized := f.presence.ChildrenFor(subject, at.JID)
 	// Where subscriptions are approved automatically, silence would reveal a block.
-	if last.presence == "" && (!authorized && !f.r.Live().Bool(reach.AutoApprove) || f.r.Separated(subject, c.User())) {
+	if last.presence == "" && (!authorized && !f.r.Live().Bool(reach.AutoApprove) || !f.r.May(subject, router.Route, c.User())) {
 		return
 	}
 	own, typ := reach.Load(c.State(), c.User()), ""
@@ -217,7 +217,7 @@ func (f *Feature) notify(c *router.Ctx, at *router.Attached, subject jid.JID) {
 		typ = stanza.TypeUnavailable
 	}
 	if peers.Reassigned(c.State(), subject.String(), last.identity) ||
-		own.Check(f.r, reach.TagOf(at).Active, subject, blocking.PresenceIn) != reach.None {
+		own.Check(f.r, reach.TagOf(at).Active, subject, blocking.PresenceIn) != router.NoBarrier {
 		typ, inner = stanza.TypeUnavailable, nil
 	}
 	if now := typ + string(inner); now != last.presence {

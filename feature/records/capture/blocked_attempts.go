@@ -34,7 +34,7 @@ func (rec *Recorder) Stopped(c *router.Ctx, p *stanza.Packet, by router.Stopper)
 
 // walled marks the record of an inbound stanza that a wall is going to stop. Those of local clients are stopped earlier.
 func (rec *Recorder) walled(r state.Record, p *stanza.Packet) state.Record {
-	if rec.r.Separated(p.From, p.To) && !rec.r.CrossesWalls(p) {
+	if !rec.r.May(p.From, router.Route, p.To) && !rec.r.CrossesWalls(p) {
 		r.Type = state.StoppedByWall
 	}
 	return r

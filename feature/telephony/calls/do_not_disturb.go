@@ -4,7 +4,6 @@ import (
 	"slices"
 	"time"
 
-	"muster/feature/contacts/blocking/reach"
 	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/message"
 	archive "muster/feature/messaging/message/state"
@@ -119,7 +118,7 @@ func (f *Feature) declineDirect(c *router.Ctx, p *stanza.Packet, s jingle.Signal
 		return router.Pass
 	}
 	f.archiveMissed(c, p.From, s)
-	if !reach.MaySee(f.r, c.User(), p.From) {
+	if !f.r.May(p.From, router.SeePresence, c.User()) {
 		return router.Bounce(stanza.NewError(stanza.ServiceUnavailable, ""))
 	}
 	busy := jingle.Terminate(p.To, p.From, s.ID, "busy")

@@ -8,6 +8,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/internal/model/signaling"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -74,6 +75,6 @@ func (f *Feature) blocks(own, other *state.Party, initiated, anonymous bool) boo
 		traffic = blocking.IQ
 	}
 	rules := reach.Load(f.r.State(), u)
-	denies := func(j jid.JID) bool { return rules.Inbound(f.r, u.Resource, j, traffic) != reach.None }
+	denies := func(j jid.JID) bool { return rules.Inbound(f.r, u.Resource, j, traffic) != router.NoBarrier }
 	return denies(shownJID(other)) || other.Occupant != "" && !anonymous && denies(realJID(other))
 }

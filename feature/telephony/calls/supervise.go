@@ -181,7 +181,7 @@ func (s *supervisor) verdict(call *state.Call) *state.Event {
 	switch age := now.Sub(time.UnixMilli(call.Offered)); {
 	case !s.r.Live().Bool(enabled):
 		return abort(call, reasonDisabled, now)
-	case s.r.Separated(realJID(a), realJID(b)):
+	case !s.r.May(realJID(a), router.Route, realJID(b)):
 		return abort(call, reasonWall, now)
 	case s.blocks(a, b, call.Initiated, call.Anonymous), s.blocks(b, a, call.Initiated, call.Anonymous):
 		return abort(call, reasonBlocked, now)

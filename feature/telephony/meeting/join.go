@@ -111,7 +111,7 @@ func (f *Feature) isRoom(j jid.JID) bool { return f.r.Resolve(j).Class == router
 // admit checks that a user may take part in a conversation now.
 func (f *Feature) admit(ctx context.Context, u, conversation jid.JID) error {
 	if !f.isRoom(conversation) {
-		if f.r.Separated(u, conversation) {
+		if !f.r.May(u, router.Route, conversation) {
 			return fault.New(fault.Forbidden, "meeting.join", "", router.WallText)
 		}
 		return nil

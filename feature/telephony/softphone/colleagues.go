@@ -6,6 +6,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/softphone"
+	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -22,15 +23,9 @@ func (f *Feature) lineOf(u jid.JID) string {
 	return ""
 }
 
-// visible reports whether the user search would show a colleague to a user.
-func (f *Feature) visible(u, colleague jid.JID) bool {
-	account, ok := user.Get(f.r.State(), colleague.String())
-	return ok && account.Live() && colleague.Domain == u.Domain && f.mayFind(u) && !f.r.Separated(u, colleague)
-}
-
 // nameAt returns the name of the only user of a line, if u may see it.
 func (f *Feature) nameAt(u jid.JID, number string) string {
-	if holders := f.plan().Users(number); len(holders) != 1 || !f.visible(u, holders[0]) {
+	if holders := f.plan().Users(number); len(holders) != 1 || !f.r.May(u, router.Find, holders[0]) {
 		return ""
 	}
 	return f.named(softphone.Dialed(number)).Name
@@ -50,7 +45,7 @@ func (f *Feature) answerLookup(iq *stanza.Packet, query *stanza.Element) *stanza
 	}
 
 	number := ""
-	if colleague, err := jid.Parse(query.Find(nsGateway, "prompt").Text()); err == nil && f.visible(u, colleague) {
+	if colleague, err := jid.Parse(query.Find(nsGateway, "prompt").Text()); err == nil && f.r.May(u, router.Find, colleague) {
 		number = f.lineOf(colleague)
 	}
 	if number == "" {
@@ -67,7 +62,7 @@ func (f *Feature) numbered(u jid.JID, party softphone.Caller) softphone.Caller {
 
 	var lines []string
 	for _, colleague := range f.usersOf(u, party.Identities) {
-		if line := f.lineOf(colleague); line != "" && f.visible(u, colleague) && !slices.Contains(lines, line) {
+		if line := f.lineOf(colleague); line != "" && f.r.May(u, router.Find, colleague) && !slices.Contains(lines, line) {
 			lines = append(lines, line)
 		}
 	}

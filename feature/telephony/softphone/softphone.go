@@ -41,7 +41,6 @@ type Feature struct {
 	running context.Context   // ends when the router stops
 
 	callsEnabled func() bool
-	mayFind      func(jid.JID) bool
 
 	aliases  names.Index
 	recorder *capture.Recorder
@@ -60,9 +59,9 @@ var (
 )
 
 // New returns the feature. Call it before other transports register, so that federation does not claim its domains.
-// callsEnabled reports whether Jingle calls are allowed at all, and mayFind whether a user may search for others.
-func New(queue Queue, callsEnabled func() bool, mayFind func(jid.JID) bool) *Feature {
-	f := &Feature{queue: queue, callsEnabled: callsEnabled, mayFind: mayFind, calls: directory{own: map[softphone.Key]bool{}}}
+// callsEnabled reports whether Jingle calls are allowed at all.
+func New(queue Queue, callsEnabled func() bool) *Feature {
+	f := &Feature{queue: queue, callsEnabled: callsEnabled, calls: directory{own: map[softphone.Key]bool{}}}
 	queue.Register(router.Transport{Name: softphone.Transport, Serves: f.serves, Domains: f.domains, Send: f.fromClient})
 	return f
 }

@@ -27,11 +27,11 @@ func (f *Feature) UseRecorder(recorder *capture.Recorder) { f.recorder = recorde
 
 // walled returns a user whom an ethical wall separates from u, and who has one of the numbers or directory URIs.
 func (f *Feature) walled(u jid.JID, identities ...string) (other jid.JID, found bool) {
-	if walls := f.r.Walls(); walls == nil || !walls.Covers(u) {
+	if !f.r.BehindWall(u) {
 		return other, false
 	}
 	all := f.usersOf(u, identities)
-	if i := slices.IndexFunc(all, func(other jid.JID) bool { return f.r.Separated(u, other) }); i >= 0 {
+	if i := slices.IndexFunc(all, func(other jid.JID) bool { return !f.r.May(u, router.Route, other) }); i >= 0 {
 		return all[i], true
 	}
 	return other, false

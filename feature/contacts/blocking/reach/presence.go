@@ -19,7 +19,7 @@ var AutoApprove = config.Bool("presence.auto_approve", false, config.Cluster,
 // Subscription completes a subscription stanza's request with what the recipient's rules and the settings say.
 func Subscription(r *router.Router, q roster.Request) roster.Request {
 	rules := Load(r.State(), q.To)
-	q.Blocked = rules.Inbound(r, "", q.From, state.Other) != None
+	q.Blocked = rules.Inbound(r, "", q.From, state.Other) != router.NoBarrier
 	q.Approve = !q.Blocked && q.Type == roster.Subscribe && approves(r, q.To, q.From)
 	return q
 }
@@ -39,36 +39,12 @@ func inPartition(r *router.Router, j jid.JID) bool {
 // Authorized reports whether a watcher may hold a subscription to a user: it is approved, by the user or
 // automatically, and not blocked. Walls and privacy lists suspend such a subscription without ending it.
 func Authorized(r *router.Router, subject, watcher jid.JID) bool {
-	if item, _ := roster.Get(r.State(), subject, watcher); !item.Sub.HasFrom() && !approves(r, subject, watcher) {
-		return false
-	}
-	return !state.Any(r.State(), subject) || !state.Blocked(state.Unconditional(r.State(), subject), watcher)
+	return approved(r, subject, watcher) && (!state.Any(r.State(), subject) || !state.Blocked(state.Unconditional(r.State(), subject), watcher))
 }
 
-// MaySee reports whether a watcher may see all of a user's presence now. It covers the account's presence right,
-// subscriptions, automatic approval, blocking, privacy lists, invisibility and ethical walls. On false, show the user
-// as offline: an error would reveal invisibility.
-func MaySee(r *router.Router, subject, watcher jid.JID) bool {
-	if subject.Bare() == watcher.Bare() {
-		return true
-	}
-	if account, ok := user.Get(r.State(), subject.Bare().String()); !ok || !account.Presence || !Authorized(r, subject, watcher) {
-		return false
-	}
-	_, account := Visible(r, subject, watcher)
-	return account
-}
-
-// MaySeeOffline is MaySee as it would be while the user is offline. What it allows must also be shown while the user
-// is invisible, or else the watcher could tell the two apart.
-func MaySeeOffline(r *router.Router, subject, watcher jid.JID) bool {
-	if account, ok := user.Get(r.State(), subject.Bare().String()); !ok || !account.Presence || !Authorized(r, subject, watcher) {
-		return false
-	}
-
-	rules := Load(r.State(), subject)
-	_, account := rules.Visible(r, nil, watcher)
-	return account
+func approved(r *router.Router, subject, watcher jid.JID) bool {
+	item, _ := roster.Get(r.State(), subject, watcher)
+	return item.Sub.HasFrom() || approves(r, subject, watcher)
 }
 
 // Visible returns those of a user's presence rows that walls and lists let a watcher see, and whether they let it see
@@ -83,7 +59,7 @@ func (u *Rules) Visible(r *router.Router, all []presencestore.Row, watcher jid.J
 	if watcher.Bare() == u.Owner {
 		return all, true
 	}
-	if r.Separated(u.Owner, watcher) || state.Blocked(u.Blocked, watcher) {
+	if !r.May(u.Owner, router.Route, watcher) || state.Blocked(u.Blocked, watcher) {
 		return nil, false
 	}
 	if u.Privacy == nil && !slices.ContainsFunc(all, func(row presencestore.Row) bool { return row.Tag() != "" }) {

@@ -1,8 +1,8 @@
 // Package reach decides whether two parties may exchange a stanza or see each other's presence. It is the one place
 // that combines ethical walls, the blocklist (XEP-0191) and privacy lists (XEP-0016), in that order.
 //
-// Callers: the blocking feature's stanza filters, and every feature that reveals presence or activity. MaySee is
-// the whole answer for callers that hold no state of their own.
+// Callers: features ask Router.May, which Barriers implements. The stanza filters and the presence fan-out decide per
+// session, with Rules that they cache.
 //
 // Invariant: for a user without lists, on a cluster without walls, a decision with cached Rules reads no state.
 package reach
@@ -15,17 +15,6 @@ import (
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/router"
-)
-
-// Cause says what stops a stanza.
-type Cause uint8
-
-// The causes.
-const (
-	None Cause = iota
-	Wall
-	Block // a block of the blocking command
-	List  // an item of the privacy list in force
 )
 
 // Rules are one user's blocklist and privacy lists at one time. The zero value denies nothing but what walls deny.
@@ -71,18 +60,18 @@ func (u *Rules) InForce(active uint64) *state.PrivacyList {
 }
 
 // Check says what stops a class of stanzas between the owner and another JID. active is the ID of a session's active list, or 0.
-func (u *Rules) Check(r *router.Router, active uint64, other jid.JID, t state.Traffic) Cause {
+func (u *Rules) Check(r *router.Router, active uint64, other jid.JID, t state.Traffic) router.Barrier {
 	switch {
 	case other.Local == u.Owner.Local && other.Domain == u.Owner.Domain:
-		return None
-	case r.Separated(u.Owner, other):
-		return Wall
+		return router.NoBarrier
+	case !r.May(u.Owner, router.Route, other):
+		return router.Wall
 	case state.Blocked(u.Blocked, other):
-		return Block
+		return router.Blocklist
 	case u.ListDenies(r, active, other, t):
-		return List
+		return router.PrivacyList
 	}
-	return None
+	return router.NoBarrier
 }
 
 // ListDenies reports whether the first matching item of the list in force denies (XEP-0016 section 2.2). Only items
@@ -120,9 +109,9 @@ func (u *Rules) ListDenies(r *router.Router, active uint64, other jid.JID, t sta
 
 // Inbound is Check for a stanza to the owner, decided outside the owner's actor: by the list of the addressed session,
 // or else of any available session, or else the default list.
-func (u *Rules) Inbound(r *router.Router, resource string, from jid.JID, t state.Traffic) Cause {
+func (u *Rules) Inbound(r *router.Router, resource string, from jid.JID, t state.Traffic) router.Barrier {
 	cause := u.Check(r, 0, from, t)
-	if u.Privacy == nil || cause == Wall || cause == Block {
+	if u.Privacy == nil || cause == router.Wall || cause == router.Blocklist {
 		return cause
 	}
 	sessions, accepted := 0, false
@@ -134,13 +123,13 @@ func (u *Rules) Inbound(r *router.Router, resource string, from jid.JID, t state
 		if row.Resource == resource {
 			return one
 		}
-		sessions, accepted = sessions+1, accepted || one == None
+		sessions, accepted = sessions+1, accepted || one == router.NoBarrier
 	}
 	switch {
 	case accepted:
-		return None
+		return router.NoBarrier
 	case sessions > 0:
-		return List
+		return router.PrivacyList
 	}
 	return cause
 }
