@@ -328,7 +328,7 @@ func checkSeventhFormat(t *testing.T, r *rig) {
 	if role := roles.Get(s, ines); role != operation.Auditor {
 		t.Errorf("the group gives ines the role %v", role)
 	}
-	if held := compliance.Held(s); !held[ines] {
+	if held := compliance.Held(s).Listed; !held[ines] {
 		t.Errorf("the group's legal hold covers %v", held)
 	}
 	if !membership.Bookmarked(s, "legal@conference."+domain, ines) {

@@ -75,7 +75,7 @@ func (f *Feature) withoutUnconfirmed(rule state.Rule, left []string) []string {
 		others[i].Applied = others[i].Wanted
 	}
 	without := state.Suppose(control, f.r.Messages(), now, others, nil).Policies()[0]
-	without.Held = nil // a hold can end
+	without.Held.Listed = nil // a hold can end
 
 	return slices.DeleteFunc(left, func(name string) bool {
 		_, member := groups.MemberOf(control, rule.Name, name)
@@ -141,7 +141,7 @@ func (f *Feature) estimateMembers(ctx context.Context, n newMembers, at time.Tim
 	var theirs []state.Party
 	if len(n.jids) <= searchedMembers {
 		for _, j := range n.jids {
-			theirs = append(theirs, state.Names(control, j)...)
+			theirs = append(theirs, slices.Concat(state.Names(control, j), state.ConversationsOfHolders(control, j))...)
 		}
 	}
 	before := state.Suppose(control, f.r.Messages(), at, limits, nil)

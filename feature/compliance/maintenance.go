@@ -60,6 +60,12 @@ type HoldStore interface {
 // secureHolds marks new holds as secured once their history is copied, on the nodes and in the external store.
 // copied has the revisions of the holds that wait only for the store.
 func (f *Feature) secureHolds(ctx context.Context, copied map[string]uint64) (waiting bool, err error) {
+	if due := state.SecureAgainEntries(f.r.State()); len(due) > 0 {
+		if err := f.r.Propose(ctx, due...); err != nil {
+			return false, err
+		}
+	}
+
 	holds := slices.DeleteFunc(state.Holds(f.r.State()), func(h state.Hold) bool { return h.Secured })
 	if err := f.copyHistory(ctx, slices.DeleteFunc(slices.Clone(holds), func(h state.Hold) bool { return copied[h.Name] == h.Revision })); err != nil {
 		return false, err
@@ -88,12 +94,7 @@ func (f *Feature) copyHistory(ctx context.Context, holds []state.Hold) error {
 	if len(holds) == 0 {
 		return nil
 	}
-	held, settled := map[string]bool{}, time.Now().Add(holdSettles)
-	for _, h := range holds {
-		for _, j := range h.JIDs {
-			held[j] = true
-		}
-	}
+	held, settled := state.HeldBy(f.r.State(), holds), time.Now().Add(holdSettles)
 	at, err := preserve.History(ctx, f.r, held, message.Place{})
 	if err == nil {
 		err = pause.For(ctx, time.Until(settled))

@@ -60,6 +60,10 @@ func (sel *selection) moveTo(after state.Position) {
 func (s source) staysOf(ctx context.Context, names []state.Party, within *selection) ([]state.Stay, error) {
 	var all []state.Stay
 	for _, name := range names {
+		if name.Below != "" { // conversations join no rooms
+			continue
+		}
+
 		a := attendance{name: name, rooms: map[string]*visit{}}
 		var present []string
 		if s.occupied != nil && name.Until.IsZero() { // before reading, so that a user who leaves meanwhile has a record

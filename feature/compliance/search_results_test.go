@@ -56,7 +56,8 @@ func TestUserIDs(t *testing.T) {
 	check := func(text, want string) {
 		t.Helper()
 		q, err := criteria{Participant: text}.query(r.M)
-		got := strings.ReplaceAll(strings.Join(q.Subjects(), " "), "@example.com", "")
+		subjects, _ := q.Subjects()
+		got := strings.ReplaceAll(strings.Join(subjects, " "), "@example.com", "")
 		if err != nil {
 			got = "error"
 		}

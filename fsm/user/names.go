@@ -111,16 +111,37 @@ func Follow(r fsm.Reader, name string, tick uint64) string { return follow(r, na
 
 func follow(r fsm.Reader, history *fsm.Table, name string, tick uint64) string {
 	for {
-		var ended tenure
-		r.Scan(history, ReleaseKey(name), tenureKey(name, tick+1), func(k, v []byte) bool {
-			ended = decodeTenure(name, k, v)
-			return false
-		})
+		ended := tenureAt(r, history, name, tick)
 		if ended.Tenure == nil {
 			return name
 		}
 		name, tick = ended.next(), ended.tick
 	}
+}
+
+// AccountAt returns the ID of the local account that had a JID at a tick, even if it is erased; "" if there was none.
+func AccountAt(r fsm.Reader, name string, tick uint64) ID {
+	ended := tenureAt(r, names, name, tick)
+	switch {
+	case ended.GetRenamedTo() != "":
+		return AccountAt(r, ended.RenamedTo, ended.tick)
+	case ended.Tenure != nil:
+		return ID(ended.Account)
+	}
+
+	if u, ok := Get(r, name); ok {
+		return u.ID()
+	}
+	return ""
+}
+
+// tenureAt returns the row that ends a JID's tenure at a tick. Its Tenure is nil if that has not ended.
+func tenureAt(r fsm.Reader, history *fsm.Table, name string, tick uint64) (ended tenure) {
+	r.Scan(history, ReleaseKey(name), tenureKey(name, tick+1), func(k, v []byte) bool {
+		ended = decodeTenure(name, k, v)
+		return false
+	})
+	return ended
 }
 
 // PreviousHolder reports whether a JID has belonged to an account other than its present one, if any. It returns the

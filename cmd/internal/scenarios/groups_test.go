@@ -266,7 +266,7 @@ func TestHoldFollowsAGroup(t *testing.T) {
 		if _, err := w.Propose(t.Context(), state.Update{ID: "local:desk", Put: state.Plain(bob)}.Entry(), state.Update{ID: "local:desk", Remove: []string{bob}}.Entry()); err != nil {
 			t.Fatal(err)
 		}
-		if held := compliance.Held(w.machine); len(held) != 2 {
+		if held := compliance.Held(w.machine).Listed; len(held) != 2 {
 			t.Errorf("held: %v", held)
 		}
 		if _, err := w.tryOperation("usergroup.delete", &groups.Name{Group: "desk"}); !fault.Is(err, fault.Conflict) {

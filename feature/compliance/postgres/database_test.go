@@ -97,6 +97,8 @@ func TestDatabase(t *testing.T) {
 		{"end of the restore window", testWindowEnds},
 		{"hold protects linked files", testHoldOnFiles},
 		{"hold protects linked files at version 6", atVersion6(testHoldOnFiles)},
+		{"hold covers duty conversations", testHoldOnConversations},
+		{"searches find duty conversations", testDutySearches},
 		{"unjournaled records stay", testUnjournaledStay},
 		{"searches by tenure", testSearchByTenure},
 		{"rolled back cluster", testRollback},

@@ -22,13 +22,21 @@ const (
 // deleter queues the statements that take rows out of archives and the record.
 type deleter struct {
 	pgx.Batch
+	guard    *compliance.Guard
 	held     []string
 	at       time.Time
 	undoable bool // the schema has muster.deletions
 }
 
 func (e *exporter) newDeleter(p *progress, guard *compliance.Guard) *deleter {
-	return &deleter{held: guard.Held(), at: compliance.LatestTime(e.control, time.Now()), undoable: p.identified}
+	return &deleter{guard: guard, held: guard.Held(), at: compliance.LatestTime(e.control, time.Now()), undoable: p.identified}
+}
+
+// noteRoom has discard keep the rows of a JID that a hold covers without listing it, as it does a conversation with a duty.
+func (d *deleter) noteRoom(j string) {
+	if _, _, ok := compliance.ParseConversation(j); ok && !slices.Contains(d.held, j) && d.guard.Covers(j) {
+		d.held = append(d.held, j)
+	}
 }
 
 func (d *deleter) send(ctx context.Context, tx pgx.Tx) error {

@@ -49,6 +49,7 @@ func queuePurge(del *deleter, e message.Edit) {
 		}
 		del.Queue(`UPDATE muster.owners SET ended_at = $2 WHERE jid = $1 AND ended_at IS NULL`, e.Owner, del.at)
 	}
+	del.noteRoom(e.Owner)
 	del.discard(eitherSide(`{named}`), e.Owner)
 }
 

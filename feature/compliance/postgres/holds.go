@@ -98,10 +98,10 @@ func (e *exporter) adoptHold(ctx context.Context, h compliance.Hold) error {
 
 // adoptUnnamed adopts the held JIDs that belong to no hold, before a restored cluster discards that list.
 func (e *exporter) adoptUnnamed(ctx context.Context, tx pgx.Tx) error {
-	rows, _ := tx.Query(ctx, `SELECT jid FROM muster.held EXCEPT SELECT unnest(jids) FROM muster.holds`)
+	rows, _ := tx.Query(ctx, `SELECT split_part(jid, '/', 1) FROM muster.held EXCEPT SELECT unnest(jids) FROM muster.holds`)
 	jids, err := pgx.CollectRows(rows, pgx.RowTo[string])
 	held := compliance.Held(e.control)
-	if jids = slices.DeleteFunc(jids, func(j string) bool { return held[j] }); err != nil || len(jids) == 0 {
+	if jids = slices.DeleteFunc(jids, func(j string) bool { return held.Listed[j] }); err != nil || len(jids) == 0 {
 		return err
 	}
 	return e.adoptHold(ctx, compliance.Hold{Name: unnamedHold, Reason: unnamedReason, By: "system", Time: time.Now(), JIDs: jids})

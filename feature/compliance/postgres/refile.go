@@ -87,6 +87,7 @@ func (e *exporter) refile(ctx context.Context, tx pgx.Tx, p *progress) error {
 		}
 		if ended {
 			del.unarchive(`{named} AND {side}_owner = $2`, to, id)
+			del.noteRoom(from)
 			del.discard(eitherSide(`{named} AND {side}_owner = $2`)+` AND sent_at < $3`, to, id, p.recovery.since) // the cluster had deleted these
 		}
 		if del.Queue(`UPDATE muster.owners SET moves_to = NULL WHERE id = $1 AND jid = $2`, id, from); from != to {

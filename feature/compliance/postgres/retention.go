@@ -152,10 +152,12 @@ func (s *sweep) step(ctx context.Context, rule string, until time.Time) error {
 		numbers []uint64 // of expired records
 		times   []time.Time
 	)
+	batch := s.newDeleter()
 	rows, _ := s.tx.Query(ctx, `SELECT sent_at, number, sender, recipient, coalesce(room, '') FROM muster.messages
 		WHERE sent_at BETWEEN $1 AND $3 AND (sent_at, number) > ($1, $2) ORDER BY sent_at, number LIMIT $4`,
 		pgx.QueryExecModeCacheDescribe, from.Time, from.Number, until, sweepRows)
 	tag, err := pgx.ForEachRow(rows, []any{&last.Time, &last.Number, &parties[0], &parties[1], &parties[2]}, func() error {
+		batch.noteRoom(parties[2])
 		item := compliance.Item{Kind: compliance.Recorded, Parties: slices.DeleteFunc(slices.Clone(parties[:]), func(j string) bool { return j == "" }), Time: last.Time}
 		if s.guard.Keeps(item, compliance.Age) == compliance.Deletable {
 			numbers, times = append(numbers, last.Number), append(times, last.Time)
@@ -167,7 +169,6 @@ func (s *sweep) step(ctx context.Context, rule string, until time.Time) error {
 	}
 	s.visited, s.more = true, s.more || tag.RowsAffected() == sweepRows
 	const visited = `sent_at BETWEEN $1 AND $2`
-	batch := s.newDeleter()
 	if rule == "archive" {
 		batch.unarchive(visited, from.Time, last.Time)
 	} else {

@@ -15,6 +15,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"muster/feature/compliance/postgres/postgrestest"
+	duties "muster/feature/identity/duties/state"
+	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	rooms "muster/feature/messaging/rooms/state"
 	compliance "muster/feature/records/state"
@@ -76,7 +78,7 @@ func newRig(t testing.TB, server *postgrestest.Server) *rig {
 
 func rigOver(t testing.TB, server *postgrestest.Server, control, messages *fsmtest.Store, now time.Time) *rig {
 	r := &rig{t: t, server: server, db: server.Connect(t, postgrestest.Name), now: now, window: 14 * day}
-	modules := []fsm.Module{compliance.Module(), rooms.Module(), restore.Module(), audit.Module()}
+	modules := []fsm.Module{compliance.Module(), groups.Module(), duties.Module(), rooms.Module(), restore.Module(), audit.Module()}
 	r.controls = fsmtest.Over(t, control, append(modules, cluster.Module(), config.Module(), user.ModuleWith(user.HooksOf(modules...)))...)
 	r.journals = fsmtest.OverLog(t, messages, log.Message, cluster.MessageModule(), message.Module(), message.PastModule(), compliance.MessageModule())
 	r.Feature = &Feature{vault: fixedVault(postgrestest.Name), control: probed{r.controls.M, r}, messages: r.journals.M, log: r, logs: r,

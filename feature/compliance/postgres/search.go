@@ -1,6 +1,7 @@
 package postgres
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -127,11 +128,12 @@ func windowOf(q *compliance.Query) window {
 // search reads the index of the query's user or room if it has one, and otherwise the blocks that may contain its words.
 func search(ctx context.Context, conn searcher, q compliance.Query) (page compliance.Page, err error) {
 	q.Max = max(q.Max, 1)
+	subjects, _ := q.Subjects()
 	switch {
 	case len(q.Words) == 0 && q.Domain == "":
 		_, err := searchRows(ctx, conn, &q, nil, &page)
 		return page, err
-	case len(q.Words) == 0 || len(q.Subjects())+len(q.Stays) > 0:
+	case len(q.Words) == 0 || len(subjects)+len(q.Stays) > 0:
 		return searchInSteps(ctx, conn, q)
 	}
 	for began, blocks := time.Now(), firstBlocks; ; blocks = min(4*blocks, maxBlocks) {
@@ -160,8 +162,8 @@ func searchInSteps(ctx context.Context, conn searcher, q compliance.Query) (page
 			args    arguments
 			reached compliance.Position
 		)
-		source, indexes := indexesFor(&q, &args)
-		from := conn.union(source, indexes, "sent_at, number", rangeCondition(&q, &args)+inOrder(q.Reverse, 1)+" OFFSET "+strconv.Itoa(scannedRows))
+		source, indexes := conn.indexesFor(&q, &args)
+		from := union(source, indexes, "sent_at, number", rangeCondition(&q, &args)+inOrder(q.Reverse, 1)+" OFFSET "+strconv.Itoa(scannedRows))
 		err := conn.QueryRow(ctx, "SELECT sent_at, number FROM "+from+inOrder(q.Reverse, 1), args...).Scan(&reached.Time, &reached.Number)
 		step := q
 		switch reached.Time = reached.Time.UTC(); {
@@ -184,10 +186,10 @@ func searchInSteps(ctx context.Context, conn searcher, q compliance.Query) (page
 }
 
 // union returns the FROM item m with the rows that each index has for the rest of a WHERE clause.
-func (s searcher) union(source string, indexes []string, columns, rest string) string {
+func union(source string, indexes []string, columns, rest string) string {
 	branches := make([]string, len(indexes))
 	for i, by := range indexes {
-		branches[i] = "(SELECT " + columns + " FROM " + recordTable(s.schema) + " WHERE " + by + " AND " + rest + ")"
+		branches[i] = "(SELECT " + columns + " FROM " + by + " AND " + rest + ")"
 	}
 	return source + "(" + strings.Join(branches, " UNION ALL ") + ") m"
 }
@@ -252,7 +254,7 @@ func scanRecord(rows pgx.Rows, more ...any) (r compliance.Record, err error) {
 func searchRows(ctx context.Context, conn searcher, q *compliance.Query, windows []window, page *compliance.Page) (full bool, err error) {
 	var args arguments
 	order := inOrder(q.Reverse, q.Max+1-len(page.Records))
-	source, indexes := indexesFor(q, &args)
+	source, indexes := conn.indexesFor(q, &args)
 	condition := searchCondition(q, &args)
 	if len(windows) > 0 {
 		firsts, lasts := make([]time.Time, len(windows)), make([]time.Time, len(windows))
@@ -263,7 +265,7 @@ func searchRows(ctx context.Context, conn searcher, q *compliance.Query, windows
 		condition += " AND sent_at BETWEEN w.first AND w.last"
 	}
 	rows, _ := conn.Query(ctx, `SELECT DISTINCT ON (sent_at, number) `+recordValues+`
-		FROM `+conn.union(source, indexes, recordColumns, condition+order)+order, args...)
+		FROM `+union(source, indexes, recordColumns, condition+order)+order, args...)
 	defer rows.Close()
 	size := 0
 	for i := range page.Records {
@@ -283,20 +285,29 @@ func searchRows(ctx context.Context, conn searcher, q *compliance.Query, windows
 	return false, rows.Err()
 }
 
-// indexesFor returns conditions that each select from one index in order, and what they are joined to. Together they cover the result.
-func indexesFor(q *compliance.Query, args *arguments) (source string, all []string) {
-	for _, s := range q.Subjects() {
-		j := args.add(storable(s))
-		all = append(all, "sender = "+j, "recipient = "+j, "room = "+j+" AND room <> sender AND room <> recipient")
+// indexesFor returns FROM and WHERE clauses that each select from one index, and what they are joined to. Together they cover the result.
+func (s searcher) indexesFor(q *compliance.Query, args *arguments) (source string, all []string) {
+	where := recordTable(s.schema) + " WHERE "
+	subjects, prefixes := q.Subjects()
+	for _, subject := range subjects {
+		j := args.add(storable(subject))
+		all = append(all, where+"sender = "+j, where+"recipient = "+j, where+"room = "+j+" AND room <> sender AND room <> recipient")
+	}
+	if len(prefixes) > 0 { // OFFSET keeps the planner from reading all rows in order of time for each prefix
+		all = append(all, "unnest("+args.add(prefixes)+"::text[]) c(prefix), LATERAL (SELECT * FROM "+where+underPrefix+" AND "+rangeCondition(q, args)+" OFFSET 0) messages WHERE true")
 	}
 	switch {
 	case len(all) > 0:
 		return "", all
 	case len(q.Stays) > 0:
-		return staysOf(q, args) + ", LATERAL ", []string{inStay}
+		return staysOf(q, args) + ", LATERAL ", []string{where + inStay}
 	}
-	return "", []string{"true"}
+	return "", []string{where + "true"}
 }
+
+// underPrefix selects the rows that name a conversation whose JID begins with c.prefix.
+const underPrefix = `(sender >= c.prefix AND sender < c.prefix || '~' OR recipient >= c.prefix AND recipient < c.prefix || '~'
+	OR room >= c.prefix AND room < c.prefix || '~' AND room <> sender AND room <> recipient)`
 
 const inStay = `recipient = s.jid COLLATE "C" AND sent_at >= s.since AND sent_at < s.until`
 
@@ -350,13 +361,37 @@ func partyCondition(p compliance.Party, args *arguments) string {
 	return eitherSide("{side} = "+name+" AND coalesce("+inTenure+", "+inTime+")") + " OR room = " + name + " AND " + inTime
 }
 
+// conversationCondition selects the records that name one of the conversations among some parties.
+func conversationCondition(parties []compliance.Party, args *arguments) string {
+	var (
+		patterns []string
+		until    []time.Time
+	)
+	for _, p := range parties {
+		if p.Below != "" {
+			patterns, until = append(patterns, p.JID+"%."+p.Below), append(until, ceilMicro(cmp.Or(p.Until, end)))
+		}
+	}
+	if patterns == nil {
+		return "false"
+	}
+
+	named := func(pattern string) string {
+		return fmt.Sprintf("(sender LIKE %[1]s OR recipient LIKE %[1]s OR room LIKE %[1]s)", pattern)
+	}
+	return fmt.Sprintf("%s AND EXISTS (SELECT FROM unnest(%s::text[], %s::timestamptz[]) p(pattern, until) WHERE sent_at < p.until AND %s)",
+		named("'"+compliance.ConversationPrefix+"%'"), args.add(patterns), args.add(until), named("p.pattern"))
+}
+
 // searchCondition is compliance.Query.Matches in SQL.
 func searchCondition(q *compliance.Query, args *arguments) string {
 	parts := []string{"recorded", rangeCondition(q, args)}
 	for _, names := range [][]compliance.Party{q.Participant, q.Others()} {
-		var alternatives []string
+		alternatives := []string{conversationCondition(names, args)}
 		for _, p := range names {
-			alternatives = append(alternatives, partyCondition(p, args))
+			if p.Below == "" {
+				alternatives = append(alternatives, partyCondition(p, args))
+			}
 		}
 		if len(names) > 0 {
 			parts = append(parts, "("+strings.Join(alternatives, " OR ")+") IS TRUE")
@@ -368,7 +403,7 @@ func searchCondition(q *compliance.Query, args *arguments) string {
 	}
 	if len(q.Stays) > 0 {
 		parts = append(parts, `room = recipient AND to_jid COLLATE "C" = room`, typeCondition(compliance.Broadcast, args))
-		if len(q.Subjects()) > 0 { // else they are the index
+		if subjects, _ := q.Subjects(); len(subjects) > 0 { // else they are the index
 			parts = append(parts, "EXISTS (SELECT FROM "+staysOf(q, args)+" WHERE "+inStay+" OFFSET 0)")
 		}
 	}

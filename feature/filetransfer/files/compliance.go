@@ -62,7 +62,7 @@ func (f *Feature) recordDownloads(ctx context.Context, events []state.Event) err
 // file by its owner, so no stored record need link to it.
 func (f *Feature) HeldUploads(ctx context.Context, q *compliance.Query) (all []compliance.Record) {
 	held := compliance.Held(f.r.State())
-	if len(held) == 0 {
+	if !held.Any() {
 		return nil
 	}
 

@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -241,6 +242,9 @@ func (f *Feature) delete(ctx context.Context, in *Named) (*operation.None, error
 	d, err := state.Find(f.r.State(), in.Duty)
 	if err != nil {
 		return nil, err
+	}
+	if compliance.LosesConversations(f.r.State()) {
+		return nil, fault.New(fault.NotAllowed, "duty.delete", in.Duty, "at cluster version 10, the compliance record would lose the link between the duty and its conversations; run muster cluster version raise first")
 	}
 	return &operation.None{}, f.r.Propose(ctx, state.DeleteEntry(d.JID))
 }

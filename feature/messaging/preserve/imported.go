@@ -25,14 +25,14 @@ func (l ImportLog) Propose(ctx context.Context, entries ...*log.Entry) ([]fsm.Re
 		return nil, err
 	}
 	results, err := l.Router.MessageLog().Propose(ctx, entries...)
-	if now := state.Held(l.Router.State()); err == nil && !maps.Equal(now, held) { // the new hold's scan may have missed them
+	if now := state.Held(l.Router.State()); err == nil && !maps.Equal(now.Listed, held.Listed) { // the new hold's scan may have missed them
 		err = l.preserve(ctx, now, entries)
 	}
 	return results, err
 }
 
 func (l ImportLog) preserve(ctx context.Context, held state.HeldJIDs, entries []*log.Entry) error {
-	if len(held) == 0 {
+	if !held.Any() {
 		return nil
 	}
 	batch := copies{r: l.Router, held: held}

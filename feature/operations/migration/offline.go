@@ -24,9 +24,9 @@ type letterKey struct {
 
 // offline is what a piece knows about offline messages.
 type offline struct {
-	held   map[string]bool    // JIDs under a legal hold
-	queued map[letterKey]bool // in the account's offline queue; nil: not read yet
-	seen   map[letterKey]int  // in this piece
+	held   compliance.HeldJIDs // JIDs under a legal hold
+	queued map[letterKey]bool  // in the account's offline queue; nil: not read yet
+	seen   map[letterKey]int   // in this piece
 }
 
 func keyOf(p *stanza.Packet) letterKey {

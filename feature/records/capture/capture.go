@@ -39,15 +39,15 @@ func (rec *Recorder) Setup(reg *router.Registry) {
 
 // Active reports whether anybody's messages are recorded.
 func (rec *Recorder) Active() bool {
-	return rec != nil && (rec.r.Live().Bool(state.Enabled) || len(*rec.held.Load()) > 0)
+	return rec != nil && (rec.r.Live().Bool(state.Enabled) || rec.held.Load().Any())
 }
 
 // Securing reports whether the history of a hold is still being copied.
 func (rec *Recorder) Securing() bool {
-	return rec != nil && len(*rec.held.Load()) > 0 && state.Securing(rec.r.State())
+	return rec != nil && rec.held.Load().Any() && state.Securing(rec.r.State())
 }
 
-// Covers reports whether an event between these parties is recorded.
+// Covers reports whether an event that names these JIDs is recorded.
 func (rec *Recorder) Covers(parties ...jid.JID) bool {
 	if rec == nil {
 		return false
@@ -56,7 +56,7 @@ func (rec *Recorder) Covers(parties ...jid.JID) bool {
 		return true
 	}
 	held := *rec.held.Load()
-	for i := 0; i < len(parties) && len(held) > 0; i++ {
+	for i := 0; i < len(parties) && held.Any(); i++ {
 		if held.Covers(parties[i].Bare().String()) {
 			return true
 		}

@@ -35,7 +35,7 @@ const (
 // Item describes data to a Guard. Zero fields protect nothing.
 type Item struct {
 	Kind        Kind
-	Parties     []string // bare JIDs; of a file, its owner
+	Parties     []string // the bare JIDs that it names (see PartiesOf); of a file, its owner
 	Time        time.Time
 	Number      uint64 // in the message log
 	Undelivered bool
@@ -162,7 +162,7 @@ func (g *Guard) links(file string) (reason Reason) {
 		if reason = Attached; g.held().Covers(r.Parties()...) {
 			reason = OnHold
 		}
-		return reason != OnHold && len(g.held()) > 0
+		return reason != OnHold && g.held().Any()
 	})
 	return reason
 }
@@ -218,10 +218,7 @@ func (g *Guard) UnusualExpiry(newest time.Time) *log.Entry {
 func (g *Guard) Policies() [2]*Policy { return g.policies() }
 
 // Held returns the JIDs under a hold, sorted, for a store that deletes by SQL.
-func (g *Guard) Held() (all []string) {
-	for j := range g.held() { // order: sorted below
-		all = append(all, j)
-	}
-	slices.Sort(all)
-	return all
-}
+func (g *Guard) Held() []string { return g.held().sorted() }
+
+// Covers is HeldJIDs.Covers.
+func (g *Guard) Covers(named ...string) bool { return g.held().Covers(named...) }

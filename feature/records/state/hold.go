@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"maps"
 	"slices"
 	"strings"
 	"time"
@@ -63,26 +64,39 @@ func Holds(control fsm.Reader) (all []Hold) {
 
 // Securing reports whether a hold's history is still being copied. Until then nothing may be removed from the message archive.
 func Securing(control fsm.Reader) bool {
-	return slices.ContainsFunc(Holds(control), func(h Hold) bool { return !h.Secured })
+	holds := Holds(control)
+	return slices.ContainsFunc(holds, func(h Hold) bool { return !h.Secured }) || len(holds) > 0 && mayLackConversations(control)
 }
 
-// HeldJIDs are the bare JIDs that legal holds list.
-type HeldJIDs map[string]bool
-
-// Covers reports whether one of the parties is under a hold. A hold on a JID covers the aliases of its deleted holders,
-// which own their files, without listing them.
-func (h HeldJIDs) Covers(parties ...string) bool {
-	return len(h) > 0 && slices.ContainsFunc(parties, func(j string) bool { return h[j] || h[user.OriginalJID(j)] })
+// HeldJIDs is what some legal holds cover.
+type HeldJIDs struct {
+	Listed  map[string]bool // bare JIDs
+	control fsm.Reader
 }
 
-// Held returns the JIDs under a hold.
-func Held(control fsm.Reader) HeldJIDs {
-	held := HeldJIDs{}
-	eachHold(control, func(h *compliancepb.Hold) {
-		for _, j := range h.Jids {
-			held[j] = true
+// Any reports whether there is a hold.
+func (h HeldJIDs) Any() bool { return len(h.Listed) > 0 }
+
+// Covers reports whether a party to a message that names some bare JIDs is under a hold. A hold on a JID covers the
+// aliases of its deleted holders, which own their files, without listing them.
+func (h HeldJIDs) Covers(named ...string) bool {
+	listed := func(j string) bool { return h.Listed[j] || h.Listed[user.OriginalJID(j)] }
+	return h.Any() && slices.ContainsFunc(PartiesOf(h.control, time.Time{}, named...), listed)
+}
+
+func (h HeldJIDs) sorted() []string { return slices.Sorted(maps.Keys(h.Listed)) }
+
+// Held returns what all holds cover.
+func Held(control fsm.Reader) HeldJIDs { return HeldBy(control, Holds(control)) }
+
+// HeldBy returns what some holds cover.
+func HeldBy(control fsm.Reader, holds []Hold) HeldJIDs {
+	held := HeldJIDs{map[string]bool{}, control}
+	for _, h := range holds {
+		for _, j := range h.JIDs {
+			held.Listed[j] = true
 		}
-	})
+	}
 	return held
 }
 

@@ -29,7 +29,7 @@ func namesUntil(control fsm.Reader, last Party) []Party {
 }
 
 // Participant returns the parties that a search for a JID covers: first the JID itself with all its holders, then their
-// former JIDs. If no local account has the JID, their later JIDs follow.
+// former JIDs. If no local account has the JID, their later JIDs follow. Their conversations with duties come last.
 func Participant(control fsm.Reader, j string) []Party {
 	names := Names(control, j)
 	var accounts []string // by present JID or alias
@@ -50,18 +50,18 @@ func Participant(control fsm.Reader, j string) []Party {
 			}
 		}
 	}
-	return all
+	return append(all, ConversationsOfHolders(control, j)...)
 }
 
 // tenuresOf narrows a JID to the tenures of some accounts. If they left it before cluster version 7, the tenure is empty.
 func tenuresOf(control fsm.Reader, p Party, accounts []string) (all []Party) {
 	for _, h := range user.Holders(control, p.JID) {
 		if slices.Contains(accounts, h.Name) {
-			all = append(all, Party{p.JID, p.Until, h.Tenure})
+			all = append(all, Party{JID: p.JID, Until: p.Until, Tenure: h.Tenure})
 		}
 	}
 	if all == nil {
-		return []Party{{p.JID, p.Until, user.NoTenure}}
+		return []Party{{JID: p.JID, Until: p.Until, Tenure: user.NoTenure}}
 	}
 	return all
 }

@@ -17,13 +17,25 @@ type Party struct {
 	JID    string
 	Until  time.Time   // exclusive; zero: still
 	Tenure user.Tenure // if not zero, it replaces Until for records that identify their accounts
+
+	// Below, if set, makes the party a set of conversations with a duty: the rooms in the subdomains of this domain whose
+	// JIDs begin with JID.
+	Below string
+}
+
+// Names reports whether a bare JID is the party, at whatever time.
+func (p Party) Names(j string) bool {
+	if p.Below != "" {
+		return strings.HasPrefix(j, p.JID) && strings.HasSuffix(j, "."+p.Below)
+	}
+	return j != "" && j == p.JID
 }
 
 // in reports whether the party is a record's sender, recipient or room.
 func (p Party) in(r *Record) bool {
 	is := func(name string, tick uint64) bool {
 		switch {
-		case name != p.JID || name == "":
+		case !p.Names(name):
 			return false
 		case tick != 0 && p.Tenure.Until != 0:
 			return p.Tenure.Contains(tick)
@@ -35,7 +47,7 @@ func (p Party) in(r *Record) bool {
 
 // Query selects records. Zero fields restrict nothing, except Max. Matches is the definition.
 type Query struct {
-	Participant []Party   // any of these is one of Record.Parties: a user's present and former JIDs
+	Participant []Party   // any of these is one of Record.Parties: a user's JIDs and conversations, the JID first
 	With        string    // this bare JID is one of Record.Parties, too
 	WithNames   []Party   // alternatives to With: that user's other JIDs
 	Domain      string    // one of Record.Parties is in this domain or a subdomain
@@ -74,15 +86,20 @@ func (q *Query) Matches(r *Record) bool {
 		q.Domain != "" && !slices.ContainsFunc(parties, q.inDomain),
 		len(q.Stays) > 0 && !slices.ContainsFunc(q.Stays, func(s Stay) bool { return s.covers(r) }),
 		q.Room != "" && q.Room != r.Room,
-		r.Time.Before(q.Start), !q.End.IsZero() && !r.Time.Before(q.End),
 		len(q.Types) > 0 && !slices.Contains(q.Types, r.Type),
-		!q.After.IsZero() && q.Order(r.Position(), q.After) <= 0:
+		!q.reaches(r.Position()):
 		return false
 	case len(q.Words) == 0:
 		return true
 	}
 	text := r.SearchText()
 	return !slices.ContainsFunc(q.Words, func(w string) bool { return !strings.Contains(text, w) })
+}
+
+// reaches reports whether a position is in the time range, and behind After.
+func (q *Query) reaches(at Position) bool {
+	inTime := !at.Time.Before(q.Start) && (q.End.IsZero() || at.Time.Before(q.End))
+	return inTime && (q.After.IsZero() || q.Order(at, q.After) > 0)
 }
 
 func (q *Query) inDomain(j string) bool {
@@ -103,21 +120,25 @@ func (q *Query) Others() []Party {
 	return append([]Party{{JID: q.With}}, q.WithNames...)
 }
 
-// Subjects returns JIDs of which every matching record has one as a party. It returns none for a query that
+// Subjects returns JIDs, and beginnings of JIDs, of which every matching record names one. It returns none for a query that
 // is read by its Stays, or by time alone.
-func (q *Query) Subjects() (all []string) {
+func (q *Query) Subjects() (all, prefixes []string) {
 	parties := q.Participant
 	if len(parties) == 0 {
 		parties = q.Others()
 	}
 	for _, p := range parties {
-		all = append(all, p.JID)
+		if p.Below == "" {
+			all = append(all, p.JID)
+		} else {
+			prefixes = append(prefixes, p.JID)
+		}
 	}
-	if len(all) == 0 && len(q.Stays) == 0 && q.Room != "" {
-		return []string{q.Room}
+	if len(parties) == 0 && len(q.Stays) == 0 && q.Room != "" {
+		return []string{q.Room}, nil
 	}
 	slices.Sort(all)
-	return slices.Compact(all)
+	return slices.Compact(all), prefixes
 }
 
 // Order compares two positions in the direction of the search.
@@ -158,14 +179,65 @@ func positions(r fsm.Reader, subject string, q *Query) (all []Position) {
 		if string(k) < string(first) || string(k) >= string(end) {
 			return false
 		}
-		k = k[len(prefix):]
-		all = append(all, Position{time.UnixMicro(int64(binary.BigEndian.Uint64(k))).UTC(), binary.BigEndian.Uint64(k[8:])})
+		all = append(all, positionIn(k))
 		return len(all) < indexBatch
 	}
 	if q.Reverse {
 		r.ScanBack(index, prefix, end, visit)
 	} else {
 		r.Scan(index, prefix, first, visit)
+	}
+	return all
+}
+
+// positionSize is the length of the Position at the end of an index key.
+const positionSize = 16
+
+func positionIn(key []byte) Position {
+	key = key[len(key)-positionSize:]
+	return Position{time.UnixMicro(int64(binary.BigEndian.Uint64(key))).UTC(), binary.BigEndian.Uint64(key[8:])}
+}
+
+// positionsUnder returns all positions within a query's range of the subjects that begin with a prefix. A duty can have
+// so many conversations that this is quicker than a seek for each.
+func positionsUnder(r fsm.Reader, prefix string, q *Query) (all []Position) {
+	r.Scan(index, []byte(prefix), nil, func(k, _ []byte) bool {
+		if at := positionIn(k); q.reaches(at) {
+			all = append(all, at)
+		}
+		return true
+	})
+	return all
+}
+
+// withRooms replaces each set of conversations by its rooms that have records, unless those are many.
+func withRooms(r fsm.Reader, parties []Party) (all []Party) {
+	const most = 8
+	for _, p := range parties {
+		if p.Below == "" {
+			all = append(all, p)
+			continue
+		}
+
+		var rooms []Party
+		for from, steps := []byte(p.JID), 0; from != nil; steps++ {
+			if steps > most {
+				rooms = []Party{p}
+				break
+			}
+
+			next := from
+			from = nil
+			r.Scan(index, []byte(p.JID), next, func(k, _ []byte) bool {
+				room := string(k[:len(k)-positionSize-1])
+				from = []byte(room + "\x01")
+				if p.Names(room) {
+					rooms = append(rooms, Party{JID: room, Until: p.Until})
+				}
+				return false
+			})
+		}
+		all = append(all, rooms...)
 	}
 	return all
 }

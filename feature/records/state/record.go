@@ -132,7 +132,7 @@ func realOf(real, shown string) string {
 	return Bare(shown)
 }
 
-// Parties returns the distinct bare JIDs of sender, recipient and room.
+// Parties returns the distinct bare JIDs of sender, recipient and room, which the indexes have. PartiesOf adds the others.
 func (r *Record) Parties() []string {
 	all := make([]string, 0, 3)
 	for _, j := range [...]string{r.Sender(), r.Recipient(), r.Room} {

@@ -139,10 +139,11 @@ func policyOf(control fsm.Reader, limits []Limit, joined map[string][]string, pi
 // else compliance.retention. A service such as conference.DOMAIN without a rule counts as DOMAIN, and a remote
 // party counts only if its domain has a rule.
 func (p *Policy) Period(parties []string, at time.Time) (longest time.Duration) {
-	for _, j := range parties {
-		if p.Held.Covers(j) {
-			return Forever
-		}
+	if p.Held.Covers(parties...) {
+		return Forever
+	}
+
+	for _, j := range PartiesOf(p.Held.control, at, parties...) {
 		longest = max(longest, p.periodOf(j, at))
 	}
 	if longest == 0 {

@@ -21,10 +21,17 @@ const (
 // Search returns a page of the records on this node. It examines about budget records at most. If r is a fsm.View, it
 // skips the records that the search index excludes, and may exceed the budget to complete the page.
 func Search(r fsm.Reader, q Query, budget int) Page {
+	q.Participant, q.WithNames = withRooms(r, q.Participant), withRooms(r, q.WithNames)
 	s := search{r: r, q: q, selection: SearchIndex(r).Select(q.indexQuery())}
-	for _, subject := range q.Subjects() {
+	subjects, prefixes := q.Subjects()
+	for _, subject := range subjects {
 		s.ranges = append(s.ranges, Stay{Room: subject})
 	}
+	for _, prefix := range prefixes {
+		s.ahead = append(s.ahead, positionsUnder(r, prefix, &q)...)
+	}
+	slices.SortFunc(s.ahead, q.Order)
+	s.ahead = slices.Compact(s.ahead)
 	if s.ranges == nil {
 		s.ranges = q.Stays
 	}
@@ -47,7 +54,8 @@ type search struct {
 	r         fsm.Reader
 	q         Query
 	selection *gramindex.Selection
-	ranges    []Stay // of the table index; Room is any subject
+	ranges    []Stay     // of the table index; Room is any subject
+	ahead     []Position // of a duty's conversations, in order
 
 	page Page
 	size int // of the page's stanzas
@@ -57,7 +65,11 @@ type search struct {
 // of excluded positions counts as one record.
 func (s *search) walk(budget, skipsPerRecord int) (finished bool) {
 	for examined, skipped := 0, 0; ; {
-		var batch []Position
+		for len(s.ahead) > 0 && !s.q.reaches(s.ahead[0]) {
+			s.ahead = s.ahead[1:]
+		}
+
+		batch := slices.Clone(s.ahead[:min(len(s.ahead), indexBatch)])
 		for _, part := range s.ranges {
 			batch = append(batch, positions(s.r, part.Room, s.q.within(part))...)
 		}

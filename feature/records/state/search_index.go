@@ -109,7 +109,7 @@ func (q *Query) indexQuery() (out gramindex.Query) {
 func (q *Query) pairTerms() (pairs []gramindex.Term) {
 	for _, participant := range q.Participant {
 		for _, other := range q.Others() {
-			if participant.JID == other.JID {
+			if participant.JID == other.JID || participant.Below+other.Below != "" {
 				return nil
 			}
 			pairs = append(pairs, pairTerm(participant.JID, other.JID))

@@ -98,6 +98,7 @@ func Module() fsm.Module {
 		UserRestored:     fsm.LeaveRows,
 		MessagesSetAside: renameUser,
 		Redate:           redate,
+		Upgraded:         secureAgain,
 		ContactRenamed:   fsm.ForContacts(renameUser),
 	}
 }

@@ -267,7 +267,7 @@ func remove(tx *fsm.Tx, body *filespb.Remove) error {
 	held := compliance.Held(tx)
 	for _, id := range body.Ids {
 		f, _ := Get(tx, id)
-		covered := held[f.Owner]
+		covered := held.Listed[f.Owner]
 		if user.IsReserved(tx, f.Owner) { // below cluster version 7, an alias is an ordinary JID
 			covered = held.Covers(f.Owner)
 		}

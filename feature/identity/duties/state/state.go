@@ -14,6 +14,7 @@ import (
 
 	"muster/feature/identity/duties/state/dutiespb"
 	groups "muster/feature/identity/groups/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -30,7 +31,7 @@ const MaxDuties = 500
 // Tables of this module.
 var (
 	Duties = fsm.NewTable("duties.duties", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID → Row
-	byID   = fsm.NewTable("duties.ids", fsm.Impersonal).Since(Since)                               // ID → bare JID
+	byID   = compliance.DutyIDs
 )
 
 var (
@@ -181,6 +182,8 @@ func remove(tx *fsm.Tx, body *dutiespb.Delete) error {
 	}
 
 	tx.Delete(Duties, []byte(body.Jid))
-	tx.Delete(byID, idKey(d.ID))
+	if tx.Version() < log.DutyParties {
+		tx.Delete(byID, idKey(d.ID))
+	}
 	return groups.Update{ID: d.HolderGroup(), Delete: true}.Apply(tx)
 }
