@@ -33,7 +33,7 @@ func (r *Router) noAccount(p *stanza.Packet) *stanza.Error {
 		return stanza.NewError(stanza.ServiceUnavailable, "")
 	}
 	gone, to := stanza.NewError(stanza.Gone, ""), jid.MustParse(renamedTo)
-	if r.IsMeshUser(p.From.Bare()) && r.FilterPersisted(to, p).Passes() {
+	if r.IsMeshUser(p.From.Bare()) && r.Accepts(to, p).Passes() {
 		gone.Text, gone.Alternate = "the account was renamed to "+renamedTo, "xmpp:"+url.PathEscape(to.Local)+"@"+to.Domain
 	}
 	return gone

@@ -49,7 +49,7 @@ type Pipeline struct {
 	Sent Stage[func(c *Ctx, p *stanza.Packet)]
 
 	// For the recipient, for every kind of stanza from others. The first two stages run twice for a persisted message:
-	// before it is written (Router.FilterPersisted), and in the recipient's actor, because the rules may have changed.
+	// before it is written (Router.Accepts), and in the recipient's actor, because the rules may have changed.
 
 	// RecipientBlocks applies the ethical walls and the recipient's blocks. No other stage sees what it rejects.
 	RecipientBlocks Sole[func(to Recipient, p *stanza.Packet) Verdict]
@@ -299,8 +299,8 @@ func (c *Ctx) Sent(p *stanza.Packet) {
 	}
 }
 
-// FilterPersisted runs RecipientBlocks and RecipientPolicy outside the recipient's actor, as before a message is persisted.
-func (r *Router) FilterPersisted(recipient jid.JID, p *stanza.Packet) Verdict {
+// Accepts runs RecipientBlocks and RecipientPolicy outside the recipient's actor, as before a message is persisted.
+func (r *Router) Accepts(recipient jid.JID, p *stanza.Packet) Verdict {
 	return r.accepts(Recipient{User: recipient, State: r.state}, p)
 }
 

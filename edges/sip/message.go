@@ -72,7 +72,7 @@ func (s *service) message(q *stack.Request) (*sip.Response, func()) {
 		return wire.With(wire.Respond(r, sip.StatusForbidden, "Forbidden"), "Warning", warningDuty), nil
 	}
 	// A blocked message would be handled, and its error come later. A wall rejects it at once, and has it recorded.
-	if s.Router.May(p.From, router.Route, to) && !s.Router.FilterPersisted(to, p).Passes() {
+	if s.Router.May(p.From, router.Route, to) && !s.Router.Accepts(to, p).Passes() {
 		out := im.Outcomes[stanza.ServiceUnavailable]
 		return wire.Respond(r, out.Code, out.Reason), nil
 	}

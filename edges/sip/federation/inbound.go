@@ -93,7 +93,7 @@ func (r *fedRun) filterMessage(q *fedIncoming, p *stanza.Packet) *sip.Response {
 			return q.refused(stanza.ResourceConstraint)
 		}
 		return q.refused(stanza.PolicyViolation)
-	case !r.Router.FilterPersisted(q.user, p).Passes():
+	case !r.Router.Accepts(q.user, p).Passes():
 		return q.refused(stanza.ServiceUnavailable)
 	}
 	return nil

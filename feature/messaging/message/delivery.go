@@ -218,7 +218,7 @@ func (f *Feature) offerOne(c *router.Ctx, m *state.Message, original, copied boo
 			c.Copy(at, p, true, m.Time)
 		}
 	case !forSession(c, p) && (copied || !inherits(c, p, mode)):
-		if copied && f.r.FilterPersisted(c.User(), p).Passes() {
+		if copied && f.r.Accepts(c.User(), p).Passes() {
 			c.Copy(at, p, false, m.Time)
 		}
 	case !original, passedBy(c, p):

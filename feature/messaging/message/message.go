@@ -136,7 +136,7 @@ func (f *Feature) keepsFor(p *stanza.Packet) bool {
 	case p.MessageType() == stanza.TypeNormal && p.To.Resource != "" && !f.online(p.To): // as RFC 6121 section 8.5 has it
 		f.unkept(p, tracing.Left, reasonNoResource.Text())
 	default:
-		v := f.r.FilterPersisted(to, p)
+		v := f.r.Accepts(to, p)
 		if v.Passes() {
 			return true
 		}

@@ -10,7 +10,7 @@ import (
 // of the moment, or as far as this node knows not wanted. Else done runs when it stands in the log, with its number, or cannot.
 func (f *Feature) PersistFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.Ctx, number uint64, err error)) bool {
 	transit := f.r.IsRemote(p.To) && f.r.IsRemote(p.From) // to or from a peer cluster's user: it joins the outbound queue
-	if to := p.To.Bare(); p.Kind != stanza.KindMessage || !transit && (!f.r.IsUser(to) || !f.r.FilterPersisted(to, p).Passes()) {
+	if to := p.To.Bare(); p.Kind != stanza.KindMessage || !transit && (!f.r.IsUser(to) || !f.r.Accepts(to, p).Passes()) {
 		return false
 	}
 	e := f.entryIfKept(&router.Ctx{Actor: c.Actor}, p, true)

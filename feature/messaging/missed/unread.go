@@ -101,7 +101,7 @@ func (f *Feature) describe(u jid.JID, unread inbox.Unread, since time.Time) conv
 	for _, m := range unread.Items {
 		call := jingle.ProposesCall(m.Packet)
 		wanted := call || level.Includes(m.Mention) && !wasSeen(m)
-		if !m.Time.After(since) || !wanted || !f.r.FilterPersisted(u, m.Packet).Passes() {
+		if !m.Time.After(since) || !wanted || !f.r.Accepts(u, m.Packet).Passes() {
 			continue
 		}
 

@@ -208,7 +208,7 @@ func (f *Feature) notify(m *message.Message, replayed bool) {
 		f.browsers.Amended(to, p.From.Bare())
 	}
 	proposed, missed := jingle.ProposesCall(p), f.ringing.missed(m, p)
-	if !missed && !rings(p) || !f.r.FilterPersisted(to, p).Passes() {
+	if !missed && !rings(p) || !f.r.Accepts(to, p).Passes() {
 		return
 	}
 	a := alert.Alert{User: to, ID: m.ID(m.To), Number: m.Number, Time: m.Time, Packet: p, Urgent: proposed || missed, MissedCall: missed, Replayed: replayed}

@@ -135,7 +135,7 @@ func (f *Feature) replayJoined(c *router.Ctx) {
 				return true
 			}
 			posted := f.describe(m, p)
-			if posted.replayed = true; f.mayNotify(posted, c.User()) && f.r.FilterPersisted(c.User(), p).Passes() {
+			if posted.replayed = true; f.mayNotify(posted, c.User()) && f.r.Accepts(c.User(), p).Passes() {
 				f.notifyOccupant(c, at, posted)
 			}
 			return true

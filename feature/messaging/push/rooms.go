@@ -206,7 +206,7 @@ func (f *Feature) notifyMember(m roomMessage, who member) {
 		return
 	}
 	home, ok := f.r.HomeOf(who.jid)
-	if !ok || home.Node != f.r.Node() || !f.mayNotify(m, who.jid) || !f.r.FilterPersisted(who.jid, m.p).Passes() || !f.concerns(m, who, "") {
+	if !ok || home.Node != f.r.Node() || !f.mayNotify(m, who.jid) || !f.r.Accepts(who.jid, m.p).Passes() || !f.concerns(m, who, "") {
 		return
 	}
 	a := m.alert(who.jid, m.forAbsent())

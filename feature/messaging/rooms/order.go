@@ -121,7 +121,7 @@ func (f *Feature) Follow(s *router.Session, sent router.Position, n uint64, p *s
 		return nil, true, false, next
 	}
 	for _, q := range f.between(room, after, n) {
-		if f.r.FilterPersisted(s.User(), q).Passes() {
+		if f.r.Accepts(s.User(), q).Passes() {
 			before = append(before, addressed(q, s.JID()))
 		}
 	}

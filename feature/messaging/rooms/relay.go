@@ -50,7 +50,7 @@ func (r *room) between(c *router.Ctx, iq *stanza.Packet) {
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "nobody in the room has this nickname"))
 	case !r.occupantAccess(s.who).may(toWhisper) && !signalsCall(iq, s, o):
 		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "you may not send IQ requests to other occupants of this room"))
-	case r.open(o) && !c.Router().FilterPersisted(o.user, iq).Passes(): // blocking applies as for private messages
+	case r.open(o) && !c.Router().Accepts(o.user, iq).Passes(): // blocking applies as for private messages
 		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	default:
 		out := iq.Clone()

@@ -95,7 +95,7 @@ func takeWithheld(c *router.Ctx, caller jid.JID, id string) (proposal, bool) {
 // release delivers a withheld proposal. Unless retract is set, the caller's own retraction follows.
 func release(c *router.Ctx, caller jid.JID, id string, retract bool) {
 	w, ok := takeWithheld(c, caller, id)
-	if !ok || !c.Router().FilterPersisted(c.User(), w.p).Passes() {
+	if !ok || !c.Router().Accepts(c.User(), w.p).Passes() {
 		return
 	}
 	late := w.p.Delayed(c.User().Domain, w.sent).Clone()

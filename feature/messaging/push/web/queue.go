@@ -142,7 +142,7 @@ func (s *Sender) attempt(t target, n *notification, withText bool) error {
 		return nil
 	}
 	sub, _, ok = s.subscription(t) // the wait may have been long
-	if !ok || n.Kind != kindRead && (n.alert.Obsolete(s.r) || !s.r.May(n.author, router.Route, t.user) || !s.r.FilterPersisted(t.user, n.alert.Packet).Passes() || s.silenced(n.alert)) {
+	if !ok || n.Kind != kindRead && (n.alert.Obsolete(s.r) || !s.r.May(n.author, router.Route, t.user) || !s.r.Accepts(t.user, n.alert.Packet).Passes() || s.silenced(n.alert)) {
 		return nil
 	}
 	if n.Kind == "room" && archive.ForwardCrossesWall(s.r, n.alert.Packet, n.author, t.user) {
