@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/feature/records/capture"
+	"muster/feature/records/e2ee"
 	"muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/config"
@@ -39,7 +40,7 @@ type Feature struct {
 	files      Files
 	archive    ArchiveMeter // nil without a message log
 	running    sync.Map     // export ID → *progress of a download from this node
-	incomplete sync.Map     // checksum of a download from this node → warning about its missing files
+	incomplete sync.Map     // checksum of a download from this node → warning about its missing files and encrypted records
 
 	storedGaps    atomic.Pointer[func() storedGaps]
 	continuations continuations
@@ -81,6 +82,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.archive = router.Part[ArchiveMeter](reg.Env())
 	f.r = reg.Router()
 	f.recorder.Setup(reg)
+	e2ee.Setup(reg)
 	f.forgetGaps()
 	reg.OnReload(f.forgetGaps)
 	for _, t := range []*fsm.Table{state.GapTable, config.SettingTable} {

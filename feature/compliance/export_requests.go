@@ -180,8 +180,8 @@ func (f *Feature) download(ctx context.Context, in *complianceapi.Download) (*co
 	f.running.Store(x.ID, e.progress)
 	defer f.running.CompareAndDelete(x.ID, e.progress)
 	checksum, err := e.write(ctx, in.To, func(checksum string) error {
-		if len(e.missing) > 0 {
-			f.incomplete.Store(checksum, e.filesWarning())
+		if warning := e.warning(); warning != "" {
+			f.incomplete.Store(checksum, warning)
 		}
 		return f.r.Propose(ctx, state.ExportedEntry(x.ID, e.progress.records.Load(), checksum))
 	})

@@ -49,6 +49,8 @@ type exporter struct {
 
 	linked  map[string]bool
 	missing map[string]string // as in the manifest
+
+	unreadable complianceapi.Unreadable
 }
 
 // manifest describes an export. SHA256SUMS beside it has the checksum of every file, including this one.
@@ -71,6 +73,7 @@ type manifest struct {
 	HeldFiles    []heldFile              `json:"held_files,omitempty"`
 	Warning      string                  `json:"warning,omitempty"`
 	Gaps         []complianceapi.GapLine `json:"gaps,omitempty"`
+	complianceapi.Unreadable
 }
 
 // heldFile is a deleted upload under a legal hold that no exported record links to.
@@ -121,6 +124,7 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 			return err
 		}
 		reported = joinGaps(reported, page.Gaps)
+		e.unreadable.Encrypted += encryptedAmong(page.Records)
 		for i := range page.Records {
 			r := &page.Records[i]
 			if err := format.write(r); err != nil {
@@ -148,6 +152,11 @@ func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) err
 	} else if len(m.Gaps) > 0 {
 		m.Warning = textGaps.Text()
 	}
+
+	if len(e.query.Words) > 0 {
+		e.unreadable = e.source.unreadable(ctx, e.query, state.Position{}, exportCountTime)
+	}
+	m.Unreadable = e.unreadable
 	return format.end()
 }
 
@@ -179,7 +188,7 @@ func (e *exporter) writeFiles(ctx context.Context, b *bundle, m *manifest) error
 			m.Files++
 		}
 	}
-	m.MissingFiles, m.Warning = e.missing, strings.TrimSpace(m.Warning+" "+e.filesWarning())
+	m.MissingFiles, m.Warning = e.missing, strings.TrimSpace(m.Warning+" "+e.warning())
 	return b.endNested()
 }
 
@@ -218,6 +227,11 @@ func (r *watchedReader) Read(p []byte) (int, error) {
 		r.err = err
 	}
 	return n, err
+}
+
+// warning says which files and how many records could not be read; "" if all could.
+func (e *exporter) warning() string {
+	return strings.TrimSpace(e.filesWarning() + " " + encryptionWarning(e.unreadable))
 }
 
 // filesWarning names the missing files; "" if there are none.

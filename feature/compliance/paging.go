@@ -31,6 +31,9 @@ func SearchAll(in complianceapi.Search, ask func(*complianceapi.Search) (*compli
 func appendPage(all, page *complianceapi.Found) {
 	all.Records = append(all.Records, page.Records...)
 	all.Next, all.More = page.Next, page.More
+	all.Encrypted += page.Encrypted
+	all.Count = cmp.Or(all.Count, page.Count)
+	all.Warning = encryptionWarning(all.Unreadable)
 	for _, gap := range page.Gaps {
 		if !slices.Contains(all.Gaps, gap) {
 			all.Gaps = append(all.Gaps, gap)

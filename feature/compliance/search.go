@@ -74,6 +74,7 @@ func (f *Feature) search(ctx context.Context, in *complianceapi.Search) (*compli
 		return nil, err
 	}
 	out := &complianceapi.Found{Text: page.warning, Gaps: page.gaps, Records: linesOf(page.Records), More: !page.Next.IsZero()}
+	out.Unreadable, out.Warning = page.unreadable, encryptionWarning(page.unreadable)
 	if out.More {
 		out.Next = page.Next.ID()
 	}
@@ -97,6 +98,8 @@ type result struct {
 	state.Page
 	warning string
 	gaps    []complianceapi.GapLine
+
+	unreadable complianceapi.Unreadable
 }
 
 // read returns a page within searchTime. Without the external store it uses the node's records. With rooms, participants
@@ -123,6 +126,9 @@ func (f *Feature) read(ctx context.Context, q state.Query, rooms bool) (out resu
 		out.warning = textCutShort.Text(out.Next.Time.Format(time.RFC3339))
 	}
 	out.gaps = gapsOf(f.r.State(), s, append(out.Gaps, unreachable, unknown)...).within(&q)
+	if err == nil {
+		out.unreadable = s.unreadableOn(ctx, q, out.Page)
+	}
 	return out, err
 }
 

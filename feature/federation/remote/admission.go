@@ -11,6 +11,18 @@ import (
 	"muster/router/wire"
 )
 
+// refuseContent bounces the sender's first waiting stanza if the pipeline's stage Content rejects it.
+func (f *Feature) refuseContent(c *router.Ctx, a *sender, at arrival) bool {
+	rejection := f.r.CheckContent(at.p)
+	if rejection == nil {
+		return false
+	}
+	a.arriving, a.busy = a.arriving[1:], a.busy+1
+	c.Reply(at.p.ErrorReply(rejection))
+	f.settled(c, a, at, nil)
+	return true
+}
+
 // submit passes the sender's first waiting message through the router's filters. The stanzas behind it wait.
 func (f *Feature) submit(c *router.Ctx, a *sender) {
 	first := a.arriving[0]

@@ -175,6 +175,9 @@ func (f *Feature) handle(c *router.Ctx, a *sender, at arrival) bool {
 		}
 		return false
 	}
+	if !at.admitted && f.refuseContent(c, a, at) {
+		return true
+	}
 	if !at.admitted && (p.Kind == stanza.KindMessage && f.r.Filtering() || p.Kind == stanza.KindPresence && f.r.FilteringPresence()) {
 		if alone {
 			f.submit(c, a)

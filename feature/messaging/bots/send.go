@@ -164,6 +164,10 @@ func (f *Feature) handleSend(c *router.Ctx, body []byte, reply func([]byte, erro
 		reply(nil, err)
 		return
 	}
+	if err := f.r.CheckContent(p); err != nil {
+		reply(nil, refusal(fault.Forbidden, err.Text))
+		return
+	}
 	if !f.r.Filtering() {
 		f.commit(c, p, s.Post, reply)
 		return

@@ -7,6 +7,7 @@ import (
 	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/revision"
 	roomstate "muster/feature/messaging/rooms/state"
+	"muster/feature/records/e2ee"
 	"muster/fsm/user"
 	"muster/internal/model/signaling"
 	"muster/router"
@@ -38,7 +39,7 @@ func (f *Feature) takeMessage(c *router.Ctx, p *stanza.Packet) bool {
 	switch {
 	case isCall:
 		f.ring(c, p, d, signal)
-	case revision.Amends(p) || isEncrypted(p):
+	case revision.Amends(p) || e2ee.Of(p) != e2ee.Plain:
 		refuse(textOnlyText)
 	case p.IsError():
 	case p.Has(nsConference, "x"):
@@ -48,15 +49,6 @@ func (f *Feature) takeMessage(c *router.Ctx, p *stanza.Packet) bool {
 		c.SendAfter(p, func(func(*router.Ctx)) { f.rooms.Ask(c, p, d) }) // keeps it out of a batch, and so in order
 	}
 	return true
-}
-
-func isEncrypted(p *stanza.Packet) bool {
-	for _, ch := range p.Children {
-		if ch.Local == "encrypted" || ch.Local == "encryption" {
-			return true
-		}
-	}
-	return false
 }
 
 // ring sends each holder a copy of a call's proposal or retraction (XEP-0353). The rest of the call is between the

@@ -1,6 +1,9 @@
 package message
 
-import "muster/router/stanza"
+import (
+	"muster/feature/records/e2ee"
+	"muster/router/stanza"
+)
 
 // lastingKind says how long a message lasts.
 type lastingKind uint8
@@ -14,17 +17,14 @@ const (
 // worthKeeping holds the namespaces of payloads without which a conversation is
 // not complete, though the message has no body (XEP-0313 section 5.1.1).
 var worthKeeping = map[string]bool{
-	stanza.NSReceipts:                true,
-	stanza.NSMarkers:                 true,
-	stanza.NSMUCUser:                 true, // an invitation
-	stanza.NSCorrect:                 true,
-	"jabber:x:conference":            true, // XEP-0249
-	"urn:xmpp:message-retract:1":     true, // XEP-0424
-	"urn:xmpp:reactions:0":           true, // XEP-0444
-	stanza.NSJingleMessage:           true, // XEP-0353
-	"urn:xmpp:eme:0":                 true, // XEP-0380: encrypted
-	"eu.siacs.conversations.axolotl": true, // XEP-0384, as it is in use
-	"urn:xmpp:omemo:2":               true, // XEP-0384
+	stanza.NSReceipts:            true,
+	stanza.NSMarkers:             true,
+	stanza.NSMUCUser:             true, // an invitation
+	stanza.NSCorrect:             true,
+	"jabber:x:conference":        true, // XEP-0249
+	"urn:xmpp:message-retract:1": true, // XEP-0424
+	"urn:xmpp:reactions:0":       true, // XEP-0444
+	stanza.NSJingleMessage:       true, // XEP-0353
 }
 
 // lasting decides what becomes of a message. Hints come first (XEP-0334), then
@@ -39,7 +39,7 @@ func lasting(p *stanza.Packet) lastingKind {
 		return live
 	case p.Has(stanza.NSHints, "no-permanent-store"):
 		return waiting
-	case p.Has(stanza.NSHints, "store"), p.Has(stanza.NSClient, "body"):
+	case p.Has(stanza.NSHints, "store"), p.Has(stanza.NSClient, "body"), e2ee.Of(p) != e2ee.Plain:
 		return archived
 	}
 	for _, c := range p.Children {

@@ -3,7 +3,9 @@ package pubsub
 import (
 	"muster/feature/messaging/pubsub/state"
 	"muster/feature/records/capture"
+	"muster/feature/records/e2ee"
 	"muster/fsm"
+	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -28,4 +30,10 @@ func (q *request) recordThen(publish func() *stanza.Error) *stanza.Error {
 		}
 	}), e)
 	return nil
+}
+
+// hidesKeys reports whether a node has encryption keys that a JID is not given, so that its client sends plain text.
+// The owner's clients get them: one that found no device list would replace the stored one.
+func hidesKeys(r *router.Router, owner jid.JID, n state.Node, who jid.JID) bool {
+	return e2ee.IsKeyNode(n.Name) && !n.Service && who.Bare() != owner && e2ee.Refused(r)
 }

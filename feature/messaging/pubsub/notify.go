@@ -88,7 +88,7 @@ func (f *Feature) notify(e state.Event, all []watcher) {
 	}
 	walls := barrierOf(r, e.User, e.Node)
 	for _, w := range all {
-		if walls.stops(w.jid, &e) {
+		if walls.stops(w.jid, &e) || hidesKeys(r, e.User, e.Node, w.jid) {
 			continue
 		}
 		if r.IsLocal(w.jid) {

@@ -258,7 +258,7 @@ func (q *request) readable() (state.Node, *stanza.Error) {
 		return state.Node{}, q.hide(refusal)
 	}
 	n, ok := state.GetNode(q.c.State(), q.c.User(), q.node)
-	if !ok {
+	if !ok || hidesKeys(q.c.Router(), q.c.User(), n, q.asker) {
 		return n, unknown()
 	}
 	return n, q.hide(refusalFor(q.c.State(), q.c.User(), n, q.asker))

@@ -56,7 +56,7 @@ func (b barrier) stops(who jid.JID, e *state.Event) bool {
 // lastFor returns a node's last item, unless a wall keeps it from a JID.
 func lastFor(c *router.Ctx, holder jid.JID, n state.Node, who jid.JID) (state.Item, bool) {
 	last, ok := state.Last(c.State(), holder, n.Name)
-	return last, ok && !barrierOf(c.Router(), holder, n).stops(who, &state.Event{Item: last})
+	return last, ok && !hidesKeys(c.Router(), holder, n, who) && !barrierOf(c.Router(), holder, n).stops(who, &state.Event{Item: last})
 }
 
 // walled refuses a request for a service node on the other side of a wall. Requests to accounts pass the stanza filters.

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	message "muster/feature/messaging/message/state"
+	"muster/feature/records/e2ee"
 	"muster/router/stanza"
 )
 
@@ -42,17 +43,7 @@ func Amends(p *stanza.Packet) bool {
 
 // hasText ignores the fallback bodies of retractions and reactions.
 func hasText(p *stanza.Packet) bool {
-	return (p.Has(stanza.NSClient, "body") || encrypted(p)) && retractedID(p) == "" && !p.Has(nsReactions, "")
-}
-
-// encrypted ignores OMEMO key transport messages, which have no payload.
-func encrypted(p *stanza.Packet) bool {
-	for _, space := range [...]string{"eu.siacs.conversations.axolotl", "urn:xmpp:omemo:2"} {
-		if ch, ok := p.Child(space, "encrypted"); ok {
-			return p.Element(ch).Find(space, "payload") != nil
-		}
-	}
-	return p.Has("urn:xmpp:eme:0", "") || p.Has("jabber:x:encrypted", "") || p.Has("urn:xmpp:openpgp:0", "")
+	return (p.Has(stanza.NSClient, "body") || e2ee.Of(p) == e2ee.Encrypted) && retractedID(p) == "" && !p.Has(nsReactions, "")
 }
 
 func retractedID(p *stanza.Packet) string {
@@ -130,7 +121,7 @@ func identifies(ch *stanza.Child) bool {
 // withContent returns a message with the content of its correction. Encrypted payloads stay where they are,
 // because clients can decrypt each only once.
 func withContent(p, correction *stanza.Packet) *stanza.Packet {
-	if encrypted(p) {
+	if e2ee.Of(p) == e2ee.Encrypted {
 		return p
 	}
 	stays := func(ch *stanza.Child) bool {
@@ -142,7 +133,7 @@ func withContent(p, correction *stanza.Packet) *stanza.Packet {
 		}
 		return identifies(ch) || ch.Space == stanza.NSClient && ch.Local == "thread"
 	}
-	onlyBody := encrypted(correction)
+	onlyBody := e2ee.Of(correction) == e2ee.Encrypted
 	content := correction.Without(func(ch *stanza.Child) bool { return stays(ch) || onlyBody && ch.Local != "body" })
 	return p.Without(func(ch *stanza.Child) bool { return !stays(ch) }).With(content.Inner)
 }

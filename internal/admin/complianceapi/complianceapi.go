@@ -305,12 +305,23 @@ type Line struct {
 	Body string    `json:"body"`
 }
 
+// Unreadable counts the end-to-end encrypted records that match all criteria but the text.
+type Unreadable struct {
+	Encrypted int    `json:"encrypted,omitempty"`
+	Count     string `json:"encrypted_count,omitempty"` // LowerBound; "": Encrypted is exact
+}
+
+// LowerBound says that not all records could be checked.
+const LowerBound = "lower-bound"
+
 // Found is a page of a search.
 type Found struct {
 	operation.Sentence
-	Gaps    []GapLine `json:"gaps,omitzero"`
-	Records []Line    `json:"records"`
-	Next    string    `json:"next,omitempty"`
+	Unreadable           // in the stretch that the page covers
+	Warning    string    `json:"warning,omitempty"` // says so
+	Gaps       []GapLine `json:"gaps,omitzero"`
+	Records    []Line    `json:"records"`
+	Next       string    `json:"next,omitempty"`
 	operation.Overflow
 }
 

@@ -7,23 +7,19 @@ import (
 	"slices"
 
 	"muster/feature/messaging/message/state"
+	"muster/feature/records/e2ee"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
 )
 
 // renewed holds the namespaces of what a client may write anew when it sends a
-// message again: when it was written, who is typing, and encrypted content,
-// which no two encryptions have in common.
+// message again: when it was written and who is typing. Ciphertext differs each time, too.
 var renewed = map[string]bool{
-	stanza.NSStanzaID:                true,
-	stanza.NSDelay:                   true,
-	stanza.NSDelayLegacy:             true,
-	stanza.NSChatStates:              true,
-	"eu.siacs.conversations.axolotl": true, // XEP-0384, as it is in use
-	"urn:xmpp:omemo:2":               true, // XEP-0384
-	"urn:xmpp:openpgp:0":             true, // XEP-0373
-	"jabber:x:encrypted":             true, // XEP-0027
+	stanza.NSStanzaID:    true,
+	stanza.NSDelay:       true,
+	stanza.NSDelayLegacy: true,
+	stanza.NSChatStates:  true,
 }
 
 // laterTab matches the start of the resource of a web chat's second or later tab. The tabs of a login are one client,
@@ -62,7 +58,7 @@ func Named(p *stanza.Packet, client string) state.Origin {
 
 	o := state.Origin{ID: p.Element(el).Attr("id"), To: p.To.String(), Client: client}
 	for _, child := range p.Children {
-		if o.ID != "" && !renewed[child.Space] {
+		if o.ID != "" && !renewed[child.Space] && !e2ee.IsEnvelope(child.Space) {
 			o.Content = append(o.Content, p.ChildBytes(child)...)
 		}
 	}
