@@ -51,6 +51,9 @@ func (c *messageTraceCmd) Run(a *app) error {
 	if len(got.Messages) == 0 {
 		fmt.Fprintln(a.out, foundNothing(&q))
 	}
+	if q.User != "" {
+		fmt.Fprintln(a.out, "not traced: messages in MUC rooms and group chats; conversations with a duty are listed only for the compliance role")
+	}
 	for _, name := range got.Former {
 		fmt.Fprintln(a.out, "a deleted or renamed account had this JID before; to see its messages, trace "+name)
 	}
@@ -108,9 +111,9 @@ func foundNothing(q *tracing.TraceQuery) string {
 	case q.With != "":
 		return "no messages between " + q.User + " and " + q.With + " were found in this period; change it with --since or --at"
 	case q.Until.IsZero():
-		return q.User + " has sent and received no messages since " + clock(q.Since) + "; use --since to search further back"
+		return q.User + " has sent and received no one-to-one messages since " + clock(q.Since) + "; use --since to search further back"
 	}
-	return q.User + " sent and received no messages from " + clock(q.Since) + " to " + clock(q.Until)
+	return q.User + " sent and received no one-to-one messages from " + clock(q.Since) + " to " + clock(q.Until)
 }
 
 // moment reads a time of today, or a day with its time, in this machine's zone.
@@ -167,6 +170,7 @@ func outcomeOf(t *tracing.Trace) string {
 		tracing.SentToRemote:   "forwarded to the remote server: its delivery there is unknown",
 		tracing.Received:       "delivered: a client of the recipient confirmed it",
 		tracing.InArchive:      "left to the archive: a client logged in that loads the archive itself; its delivery is unknown",
+		tracing.InConversation: "stored in the conversation with the duty " + t.Duty + ": its delivery to the occupants is not traced",
 		tracing.QueuedDeleted:  "not delivered: the recipient's account is deleted; only muster user restore can change that",
 		tracing.QueuedInactive: "queued: the recipient cannot log in; see muster user show",
 		tracing.QueuedPriority: "queued: all clients of the recipient have a negative priority; one needs 0 or more",

@@ -14,9 +14,9 @@ func TestTraceFindsNothing(t *testing.T) { nodetest.Run(t, testTraceFindsNothing
 
 func testTraceFindsNothing(t *testing.T) {
 	s := newShell(t)
-	contains(t, s.must("message", "trace", "alice@example.test"), "alice@example.test has sent and received no messages since ", "--since")
+	contains(t, s.must("message", "trace", "alice@example.test"), "alice@example.test has sent and received no one-to-one messages since ", "--since", "not traced: messages in MUC rooms")
 	contains(t, s.must("message", "trace", "alice@example.test", "--at", "2026-01-02T15:04"),
-		"sent and received no messages from "+clock(time.Date(2026, 1, 2, 14, 49, 0, 0, time.Local))+" to 2026-01-02 15:19:00")
+		"sent and received no one-to-one messages from "+clock(time.Date(2026, 1, 2, 14, 49, 0, 0, time.Local))+" to 2026-01-02 15:19:00")
 	contains(t, s.must("message", "trace", "m-1"), "no such message")
 }
 

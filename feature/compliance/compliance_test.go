@@ -79,7 +79,7 @@ func verified(t *testing.T, archive []byte) *zip.Reader {
 
 func TestUnknownDownloaderIsShown(t *testing.T) {
 	r := &state.Record{Type: state.Download, From: alice}
-	if line, x := lineOf(r), exported(r); line.To != "unknown" || x.To != "unknown" {
+	if line, x := lineOf(nil, r), exported(nil, r); line.To != "unknown" || x.To != "unknown" {
 		t.Errorf("search %+v, export %+v", line, x)
 	}
 }
@@ -249,7 +249,7 @@ func FuzzInput(f *testing.F) {
 		}
 		r := state.Record{XML: []byte(text), From: "a@b/" + text, Room: "a@b"}
 		var eml bytes.Buffer
-		writeEML(&eml, &r)
+		writeEML(&eml, nil, &r)
 		if m, err := mail.ReadMessage(&eml); err != nil || m.Header.Get("MIME-Version") == "" || !strings.HasSuffix(sheet.GuardFormula(text), text) {
 			t.Errorf("%q: %v", text, err)
 		}

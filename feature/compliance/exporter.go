@@ -105,7 +105,7 @@ func (e *exporter) write(ctx context.Context, to io.Writer, commit func(checksum
 }
 
 func (e *exporter) writeRecords(ctx context.Context, b *bundle, m *manifest) error {
-	format, err := formats[e.request.Format](b)
+	format, err := formats[e.request.Format](b, e.control)
 	if err != nil {
 		return err
 	}

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"muster/feature/records/state"
+	"muster/fsm"
 	"muster/internal/format/email"
 	"muster/internal/format/sheet"
 	"muster/internal/storage/fileid"
@@ -23,7 +24,7 @@ type format struct {
 	end   func() error
 }
 
-var formats = map[string]func(*bundle) (format, error){"csv": csvFormat, "json": jsonFormat, "eml": emlFormat}
+var formats = map[string]func(*bundle, fsm.Reader) (format, error){"csv": csvFormat, "json": jsonFormat, "eml": emlFormat}
 
 const stampFormat = "2006-01-02T15:04:05.000000Z"
 
@@ -35,6 +36,7 @@ type exportedRecord struct {
 	From     string   `json:"from"` // real JIDs
 	To       string   `json:"to"`
 	Room     string   `json:"room,omitempty"`
+	Duty     string   `json:"duty,omitempty"`
 	Nickname string   `json:"nickname,omitempty"`
 	Text     string   `json:"text"`
 	Files    []string `json:"files,omitempty"` // public IDs
@@ -45,11 +47,11 @@ type exportedRecord struct {
 }
 
 // Describe returns a record as a JSON export has it.
-func Describe(r *state.Record) any { return exported(r) }
+func Describe(control fsm.Reader, r *state.Record) any { return exported(control, r) }
 
-func exported(r *state.Record) exportedRecord {
+func exported(control fsm.Reader, r *state.Record) exportedRecord {
 	x := exportedRecord{ID: r.Position().ID(), Time: r.Time.Format(stampFormat), Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: recipientOf(r),
-		Room: r.Room, Text: r.Text(), Stanza: string(r.XML)}
+		Room: r.Room, Duty: state.DutyOf(control, r.Room), Text: r.Text(), Stanza: string(r.XML)}
 	if bare, nickname, _ := strings.Cut(r.From, "/"); bare == r.Room {
 		x.Nickname = nickname
 	}
@@ -62,7 +64,7 @@ func exported(r *state.Record) exportedRecord {
 	return x
 }
 
-func jsonFormat(b *bundle) (format, error) {
+func jsonFormat(b *bundle, control fsm.Reader) (format, error) {
 	w, err := b.add("records.json")
 	if err != nil {
 		return format{}, err
@@ -76,26 +78,26 @@ func jsonFormat(b *bundle) (format, error) {
 				return err
 			}
 			separator = ","
-			return enc.Encode(exported(r))
+			return enc.Encode(exported(control, r))
 		},
 		end: func() error { _, err := io.WriteString(w, "]\n"); return err },
 	}, err
 }
 
-func csvFormat(b *bundle) (format, error) {
+func csvFormat(b *bundle, control fsm.Reader) (format, error) {
 	w, err := b.add("records.csv")
 	if err != nil {
 		return format{}, err
 	}
 	out := sheet.NewWriter(w)
-	err = out.Write([]string{"id", "time", "type", "from", "to", "room", "nickname", "text", "files", "file_size", "file_sha256", "ip", "stanza"})
+	err = out.Write([]string{"id", "time", "type", "from", "to", "room", "nickname", "text", "files", "file_size", "file_sha256", "ip", "stanza", "duty"})
 	return format{
 		write: func(r *state.Record) error {
-			x, size := exported(r), ""
+			x, size := exported(control, r), ""
 			if r.Transfer != nil {
 				size = strconv.FormatInt(x.Size, 10)
 			}
-			row := []string{x.ID, x.Time, x.Type, x.From, x.To, x.Room, x.Nickname, x.Text, strings.Join(x.Files, " "), size, x.SHA256, x.IP, x.Stanza}
+			row := []string{x.ID, x.Time, x.Type, x.From, x.To, x.Room, x.Nickname, x.Text, strings.Join(x.Files, " "), size, x.SHA256, x.IP, x.Stanza, x.Duty}
 			return out.Write(row)
 		},
 		end: out.Flush,
@@ -103,7 +105,7 @@ func csvFormat(b *bundle) (format, error) {
 }
 
 // emlFormat writes each record as an RFC 5322 message with the stanza attached.
-func emlFormat(b *bundle) (format, error) {
+func emlFormat(b *bundle, control fsm.Reader) (format, error) {
 	var buf bytes.Buffer
 	return format{
 		write: func(r *state.Record) error {
@@ -112,7 +114,7 @@ func emlFormat(b *bundle) (format, error) {
 				return err
 			}
 			buf.Reset()
-			writeEML(&buf, r)
+			writeEML(&buf, control, r)
 			_, err = w.Write(buf.Bytes())
 			return err
 		},
@@ -120,14 +122,14 @@ func emlFormat(b *bundle) (format, error) {
 	}, nil
 }
 
-func writeEML(w *bytes.Buffer, r *state.Record) {
-	x := exported(r)
+func writeEML(w *bytes.Buffer, control fsm.Reader, r *state.Record) {
+	x := exported(control, r)
 	email.Header(w, "From", email.Mailbox(r.Sender(), x.Nickname))
 	email.Header(w, "To", email.Mailbox(r.Recipient(), ""))
 	email.Header(w, "Date", r.Time.Format(time.RFC1123Z))
-	email.TextHeader(w, "Subject", fmt.Sprintf("[%s] %s", x.Type, cmp.Or(x.Room, strings.Join(r.Parties(), ", "))))
+	email.TextHeader(w, "Subject", fmt.Sprintf("[%s] %s", x.Type, cmp.Or(x.Duty, x.Room, strings.Join(r.Parties(), ", "))))
 	email.Header(w, "Message-ID", "<"+x.ID+"@compliance.invalid>")
-	for _, h := range [][2]string{{"Type", x.Type}, {"Time", x.Time}, {"From", x.From}, {"To", x.To}, {"Room", x.Room}, {"File-SHA256", x.SHA256}, {"IP", x.IP}} {
+	for _, h := range [][2]string{{"Type", x.Type}, {"Time", x.Time}, {"From", x.From}, {"To", x.To}, {"Room", x.Room}, {"Duty", x.Duty}, {"File-SHA256", x.SHA256}, {"IP", x.IP}} {
 		email.TextHeader(w, "X-Muster-"+h[0], h[1])
 	}
 	email.Header(w, "X-Muster-Files", strings.Join(x.Files, "\r\n "))

@@ -102,6 +102,9 @@ func (f *Feature) copyHistory(ctx context.Context, holds []state.Hold) error {
 	if err == nil {
 		_, err = preserve.History(ctx, f.r, held, at)
 	}
+	if err == nil {
+		err = preserve.AllAcknowledgements(ctx, f.r, held)
+	}
 	return err
 }
 

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"strings"
 	"time"
 
 	"muster/feature/records/state"
@@ -108,12 +109,17 @@ func merge(q *state.Query, pages ...state.Page) (out state.Page) {
 	}
 	slices.SortStableFunc(out.Records, func(a, b state.Record) int { return q.Order(a.Position(), b.Position()) })
 	type message struct { // a restored cluster gives out numbers again, so they need the time
-		micros int64
-		number uint64
+		micros     int64
+		number     uint64
+		reader, of string // instead of the number: a hold copies an acknowledgement again once its record has left the nodes
 	}
 	seen := map[message]bool{}
 	out.Records = slices.DeleteFunc(out.Records, func(r state.Record) bool {
-		id := message{r.Time.UnixMicro(), cmp.Or(r.Archive, r.Number)}
+		id := message{micros: r.Time.UnixMicro(), number: cmp.Or(r.Archive, r.Number)}
+		if r.Type == state.Acknowledgement {
+			_, request, _ := strings.Cut(string(r.XML), "<acknowledged ")
+			id = message{micros: id.micros, reader: r.Sender(), of: request}
+		}
 		repeated := seen[id]
 		seen[id] = true
 		return repeated || !out.Next.IsZero() && q.Order(r.Position(), out.Next) > 0

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"muster/feature/records/state"
+	"muster/fsm"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/fault"
 	"muster/internal/phrase"
@@ -37,8 +38,9 @@ func recipientOf(r *state.Record) string {
 	return cmp.Or(r.RealTo, r.To)
 }
 
-func lineOf(r *state.Record) complianceapi.Line {
+func lineOf(control fsm.Reader, r *state.Record) complianceapi.Line {
 	l := complianceapi.Line{ID: r.Position().ID(), Time: r.Time, Type: string(r.Type), From: cmp.Or(r.RealFrom, r.From), To: recipientOf(r), Room: r.Room, Body: r.Text()}
+	l.Duty = state.DutyOf(control, r.Room)
 	if r.Room != "" && state.Bare(r.From) == r.Room {
 		l.Room = r.From
 	}
@@ -48,10 +50,10 @@ func lineOf(r *state.Record) complianceapi.Line {
 	return l
 }
 
-func linesOf(records []state.Record) []complianceapi.Line {
+func linesOf(control fsm.Reader, records []state.Record) []complianceapi.Line {
 	all := make([]complianceapi.Line, len(records))
 	for i := range records {
-		all[i] = lineOf(&records[i])
+		all[i] = lineOf(control, &records[i])
 	}
 	return all
 }
@@ -73,7 +75,7 @@ func (f *Feature) search(ctx context.Context, in *complianceapi.Search) (*compli
 	if err != nil {
 		return nil, err
 	}
-	out := &complianceapi.Found{Text: page.warning, Gaps: page.gaps, Records: linesOf(page.Records), More: !page.Next.IsZero()}
+	out := &complianceapi.Found{Text: page.warning, Gaps: page.gaps, Records: linesOf(f.r.State(), page.Records), More: !page.Next.IsZero()}
 	out.Unreadable, out.Warning = page.unreadable, encryptionWarning(page.unreadable)
 	if out.More {
 		out.Next = page.Next.ID()
@@ -161,7 +163,7 @@ func (f *Feature) context(ctx context.Context, in *complianceapi.Around) (*compl
 	}
 	slices.Reverse(earlier.Records)
 	all := slices.Concat(earlier.Records, page.Records, later.Records)
-	out := &complianceapi.Conversation{Text: cmp.Or(page.warning, earlier.warning, later.warning), Stanza: string(r.XML), Records: linesOf(all), Parties: r.Parties()}
+	out := &complianceapi.Conversation{Text: cmp.Or(page.warning, earlier.warning, later.warning), Stanza: string(r.XML), Records: linesOf(f.r.State(), all), Parties: r.Parties()}
 	out.Gaps = gapsOf(f.r.State(), f.source(), page.Gaps...).within(&state.Query{Start: all[0].Time, End: all[len(all)-1].Time.Add(time.Microsecond)})
 	if out.Text == "" && len(out.Gaps) > 0 {
 		out.Text = textGaps.Text()

@@ -363,7 +363,7 @@ func (r *ciscoRig) deletions() {
 }
 
 func (r *ciscoRig) preserve(who string) {
-	if _, err := preserve.History(r.t.Context(), r.living().router, map[string]bool{who: true}, message.Place{}); err != nil {
+	if _, err := preserve.History(r.t.Context(), r.living().router, compliance.HeldBy(r.living().machine, []compliance.Hold{{JIDs: []string{who}}}), message.Place{}); err != nil {
 		r.t.Fatal(err)
 	}
 }

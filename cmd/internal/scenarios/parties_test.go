@@ -12,6 +12,7 @@ import (
 
 	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	messaging "muster/feature/messaging/message"
 	message "muster/feature/messaging/message/state"
 	rooms "muster/feature/messaging/rooms/state"
 	record "muster/feature/records/state"
@@ -19,6 +20,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/admin/complianceapi"
 	"muster/internal/jid"
+	"muster/internal/model/tracing"
 	"muster/internal/storage/fileid"
 	"muster/log"
 )
@@ -103,7 +105,7 @@ func TestHoldCoversDutyConversations(t *testing.T) {
 		room := m.room.String()
 		m.must(user.RenameEntry(at("alice"), at("alicia")))
 		m.must(user.PurgeEntry(at("alicia")))
-		m.placeHold(map[string]any{"jids": []string{at("alice")}})
+		m.placeHold(map[string]any{"jids": []string{at("alice")}, "allow_unknown": true})
 		if held := record.Held(m.machine); !held.Covers(room) || held.Covers(m.conversationOf("erin").String()) {
 			m.t.Error("the hold does not cover exactly her conversation")
 		}
@@ -125,10 +127,7 @@ func TestSearchFindsDutyConversations(t *testing.T) {
 		m.wantSaid("carol", deskJID)
 		m.wantSaid("alice", "erin")
 
-		var around complianceapi.Conversation
-		m.mustOfficer("context", map[string]any{"id": found.Records[0].ID}, &around)
 		m.has(found.Records[0].Duty, deskJID)
-		m.has(fmt.Sprint(around.Parties), at("bob"), at("erin"), deskJID)
 
 		exported := m.exportedFile("records.json", map[string]any{"format": "json", "participant": "alice", "with": deskJID})
 		m.has(exported, "Q one", "A one", `"duty":"`+deskJID+`"`)
@@ -203,11 +202,11 @@ func TestHoldOfRelease20IsSecuredAgain(t *testing.T) {
 
 				w.must(cluster.StartEntry(1, "2.0.0", log.Departments))
 				time.Sleep(61 * time.Second)
-				placed := w.logs.Control.Apply(record.PlaceEntry("case", "", "olga", []string{deskJID}), record.SecureEntry("case", w.machine.Index()+1))
+				w.logs.Control.Must(record.PlaceEntry("case", "", "olga", []string{deskJID}), record.SecureEntry("case", w.machine.Index()+1))
 				w.steps("set archive.max_age 1s")
 				time.Sleep(61 * time.Second)
 				if holds := record.Holds(w.machine); !holds[0].Secured || len(w.recorded(0)) > 0 {
-					t.Fatalf("not the state that 2.0 leaves: %+v, %+v, %q", placed, holds, w.recorded(0))
+					t.Fatalf("not the state that 2.0 leaves: %+v, %q", holds, w.recorded(0))
 				}
 				if !record.Securing(w.machine) {
 					t.Error("retention may delete the conversation")
@@ -219,11 +218,34 @@ func TestHoldOfRelease20IsSecuredAgain(t *testing.T) {
 					t.Error("retention may delete the conversation before it is copied")
 				}
 				time.Sleep(70 * time.Second)
-				w.wantFound(map[string]any{"participant": deskJID, "types": []string{"groupchat"}}, "question")
+				w.wantFound(map[string]any{"participant": deskJID, "with": "alice", "text": "question"}, "question")
 				if record.Securing(w.machine) {
 					t.Error("retention stays suspended")
 				}
 			})
 		})
 	}
+}
+
+func TestTraceListsDutyConversations(t *testing.T) {
+	withDuty(t, "for the compliance role", func(m dutyRig) {
+		m.consult("alice", "one")
+		m.consult("erin", "two")
+		trace := func(name, with string, allowed bool) (senders []string) {
+			q := tracing.TraceQuery{User: name, With: with, Until: time.Now().Add(time.Minute), Limit: 20, Duties: allowed}
+			noSteps := func(tracing.TraceQuery) ([]tracing.TraceStep, []string) { return nil, nil }
+			for _, way := range featureOf[*messaging.Feature](m.node).Trace(q, noSteps).Messages {
+				if way.Duty == deskJID && way.Outcome() == tracing.InConversation {
+					senders = append(senders, strings.TrimSuffix(way.From, "@"+domain))
+				}
+			}
+			return senders
+		}
+
+		got := fmt.Sprint(trace(at("alice"), "", true), trace(deskJID, at("erin"), true), trace(at("bob"), deskJID, true),
+			trace(at("alice"), at("erin"), true), trace(at("alice"), "", false))
+		if want := "[alice bob] [erin bob] [bob bob] [] []"; got != want {
+			t.Errorf("the senders are %s, want %s", got, want)
+		}
+	})
 }

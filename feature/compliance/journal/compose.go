@@ -84,7 +84,7 @@ func (f *Feature) compose(ctx context.Context, c conversation, maxSize int, omit
 }
 
 func (w *composer) add(ctx context.Context, r *compliance.Record) error {
-	described, err := json.Marshal(w.describe(r))
+	described, err := json.Marshal(w.describe(w.control, r))
 	if err != nil {
 		return err
 	}
@@ -120,7 +120,7 @@ func (w *composer) reserve(r *compliance.Record, size int) error {
 	if w.first == nil {
 		w.first, w.parties = r, map[string]bool{}
 	}
-	for _, j := range r.Parties() {
+	for _, j := range compliance.PartiesOf(w.control, r.Time, r.Parties()...) {
 		w.parties[j] = true
 	}
 	w.size += size

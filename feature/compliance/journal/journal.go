@@ -34,7 +34,7 @@ type Files interface {
 // Feature is journaling.
 type Feature struct {
 	tokens   email.Tokens
-	describe func(*compliance.Record) any
+	describe func(fsm.Reader, *compliance.Record) any
 	files    Files
 	hub      *outside.Hub
 	vault    router.Secrets
@@ -58,7 +58,7 @@ var (
 )
 
 // New returns the feature. describe returns a record as JSON exports have it.
-func New(describe func(*compliance.Record) any, files Files) *Feature {
+func New(describe func(fsm.Reader, *compliance.Record) any, files Files) *Feature {
 	return &Feature{describe: describe, files: files}
 }
 

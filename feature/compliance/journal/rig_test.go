@@ -70,7 +70,7 @@ func newRig(t testing.TB) *rig {
 	r.controls.Must(cluster.InitEntry(cluster.Init{ID: "c-1", Name: "acme", Version: log.NewestVersion,
 		Node: cluster.Member{Name: "n1", ClusterAddr: "n1:7300", NewestVersion: log.NewestVersion}}))
 	r.records = fsmtest.NewMessage(t, cluster.MessageModule(), compliance.MessageModule())
-	r.Feature = New(func(rec *compliance.Record) any { return map[string]string{"stanza": string(rec.XML)} }, r.stored)
+	r.Feature = New(func(_ fsm.Reader, rec *compliance.Record) any { return map[string]string{"stanza": string(rec.XML)} }, r.stored)
 	r.control, r.messages, r.log, r.vault = r.controls.M, r.records.M, r, fixedVault("muster")
 	r.live, r.logger = config.NewLive(r.control, 1), slog.New(slog.DiscardHandler)
 	r.hub = outside.NewHub(outside.Options{Now: func() time.Time { return r.clock }})

@@ -6,6 +6,7 @@ import (
 	"strings"
 
 	"muster/feature/messaging/message/state"
+	compliance "muster/feature/records/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/tracing"
@@ -59,10 +60,14 @@ func (f *Feature) stored(q *tracing.TraceQuery) []state.Message {
 	}
 
 	from, before := state.FirstSince(r, q.Since), state.FirstSince(r, q.Until)
-	if q.With != "" {
-		return state.Between(r, q.User, q.With, from, before, q.Limit+1)
+	var found []state.Message
+	if q.Duties {
+		found = f.inConversations(q, from, before)
 	}
-	return state.Of(r, q.User, from, before, q.Limit+1)
+	if q.With != "" {
+		return append(found, state.Between(r, q.User, q.With, from, before, q.Limit+1)...)
+	}
+	return append(found, state.Of(r, q.User, from, before, q.Limit+1)...)
 }
 
 // Trace combines what the log knows of messages with the events that ask collects from the nodes' TraceSteps.
@@ -80,7 +85,11 @@ func (f *Feature) Trace(q tracing.TraceQuery, ask func(tracing.TraceQuery) (step
 
 	found := f.stored(&q)
 	for i := range found {
-		add(found[i].Number, f.traceOf(&found[i]))
+		t := f.traceOf(&found[i])
+		if duty := compliance.DutyOf(f.r.State(), found[i].To); duty != "" && q.Duties {
+			t.From, t.To, t.Duty = found[i].From, found[i].To, duty
+		}
+		add(found[i].Number, t)
 	}
 
 	steps, missing := ask(asked)

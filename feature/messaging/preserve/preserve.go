@@ -1,7 +1,7 @@
-// Package preserve copies the history of JIDs under a legal hold from the message archive into the compliance record,
+// Package preserve copies the history of JIDs under a legal hold from the message archive and the acknowledgements into the compliance record,
 // where deletion does not reach it.
 //
-// Callers: the compliance feature when a hold is placed, MUC rooms before a purge, and imports and moves, whose history
+// Callers: the compliance feature when a hold is placed, MUC rooms before they delete either, and imports and moves, whose history
 // arrives later. Every function can be repeated without recording a message twice.
 package preserve
 

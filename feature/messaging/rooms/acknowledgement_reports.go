@@ -59,7 +59,7 @@ func (r *room) acknowledgements(c *router.Ctx, iq *stanza.Packet, el *stanza.Ele
 // supervises reports whether a user sees the progress of other authors' requests too.
 func (a access) supervises() bool { return a.role == moderator || a.affiliation >= state.Admin }
 
-// listRequests answers with the open requests that ask a user, or whose progress the user may see.
+// listRequests answers with the last year's open requests that ask a user, or whose progress the user may see.
 func (r *room) listRequests(c *router.Ctx, iq *stanza.Packet, who access) {
 	var concerning []acks.Request
 	var ids []string
@@ -69,11 +69,15 @@ func (r *room) listRequests(c *router.Ctx, iq *stanza.Packet, who access) {
 
 	read := func(context.Context) error {
 		acks.Each(messages, r.jid.String(), func(q acks.Request) {
+			if q.Closed || !isRecent(q) {
+				return
+			}
+
 			reader, isAsked := acks.ReaderOf(messages, q.ID, occupant)
 			if isAsked {
 				asked[q.ID] = reader
 			}
-			if !q.Closed && (isAsked || seesProgress(q)) && r.f.r.May(iq.From, router.ShareRoom, authorOf(control, q)) {
+			if (isAsked || seesProgress(q)) && r.f.r.May(iq.From, router.ShareRoom, authorOf(control, q)) {
 				concerning, ids = append(concerning, q), append(ids, q.Message)
 			}
 		})
@@ -117,7 +121,7 @@ func byNumber(a, b acks.Request) int { return cmp.Compare(a.Number, b.Number) }
 
 // withOwnRequest runs fn if a request is open, its message exists, and the sender is its author or a moderator.
 func (r *room) withOwnRequest(c *router.Ctx, iq *stanza.Packet, who access, el *stanza.Element, fn func(*router.Ctx, acks.Request)) {
-	ended := stanza.NewError(stanza.ItemNotFound, "the message was corrected or deleted, or its request has expired")
+	ended := stanza.NewError(stanza.ItemNotFound, "the message was corrected or deleted")
 	q, ok := acks.Get(c.Messages(), r.jid.String(), el.Attr("id"))
 	if !ok || q.Closed {
 		r.refuse(c, iq, ended)
@@ -249,29 +253,30 @@ func (f *Feature) opAcknowledgements(ctx context.Context, in *roomsapi.RequestQu
 		return nil, err
 	}
 
-	var open []acks.Request
+	var found []acks.Request
 	control, messages := f.r.State(), f.r.Messages()
 	view := new(revision.Index).Archive(ctx, messages, room.String(), true)
 	acks.Each(messages, room.String(), func(q acks.Request) {
-		if !q.Closed && (in.Request == "" || in.Request == q.ID) {
-			open = append(open, q)
+		if in.Request == "" || in.Request == q.ID {
+			found = append(found, q)
 		}
 	})
-	open = slices.DeleteFunc(open, func(q acks.Request) bool {
+	ended := f.endedRequests()
+	found = slices.DeleteFunc(found, func(q acks.Request) bool {
 		m, stored := message.ByID(messages, q.Room, q.Message)
-		return !stored || view.Apply(&m) == revision.Retracted
+		return ended(q) || stored && view.Apply(&m) == revision.Retracted
 	})
-	slices.SortFunc(open, byNumber)
-	if in.Request != "" && len(open) == 0 {
+	slices.SortFunc(found, byNumber)
+	if in.Request != "" && len(found) == 0 {
 		return nil, fault.New(fault.NotFound, "room.acknowledgements", in.Request, textNoRequest.Text())
 	}
 
 	out := &roomsapi.Acknowledgements{Requests: []roomsapi.Request{}}
-	for _, q := range open {
-		out.Requests = append(out.Requests, roomsapi.Request{ID: q.ID, Time: q.Time, Author: authorOf(control, q).String(), Acknowledged: q.Acknowledged, Asked: q.Asked})
+	for _, q := range found {
+		out.Requests = append(out.Requests, roomsapi.Request{ID: q.ID, Time: q.Time, Author: authorOf(control, q).String(), Acknowledged: q.Acknowledged, Asked: q.Asked, Replaced: q.Closed})
 	}
 	if in.Request != "" {
-		out.Readers = readersOf(control, messages, open[0])
+		out.Readers = readersOf(control, messages, found[0])
 	}
 	return out, view.Err()
 }

@@ -10,7 +10,9 @@ import (
 
 	acks "muster/feature/messaging/acknowledgements/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/preserve"
 	"muster/feature/messaging/revision"
+	"muster/feature/messaging/rooms/state"
 	"muster/feature/records/capture"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
@@ -24,17 +26,16 @@ import (
 // A message that requests acknowledgements is stored with the list of its readers: the room's members and occupants at
 // that moment. An acknowledgement changes one row. Only the reader's own clients and the author hear of it.
 
-// nsAcknowledge is the namespace of requests and acknowledgements (docs/xmpp.md).
-const nsAcknowledge = "urn:muster:acknowledge:0"
+const nsAcknowledge = acks.Namespace
 
 // featureRequests tells a client that the room has requests to ask for.
 const featureRequests = nsAcknowledge + "#requests"
 
 const (
-	requestLifetime  = 365 * 24 * time.Hour
-	progressPause    = time.Second // between two counts that an author is sent
-	maxAcknowledging = 32          // acknowledgements that a node writes at a time
-	maxClientIDs     = 20          // of the versions of one message
+	requestYear      = 365 * 24 * time.Hour // for which a request counts toward acks.MaxRequests, and is listed for clients
+	progressPause    = time.Second          // between two counts that an author is sent
+	maxAcknowledging = 32                   // acknowledgements that a node writes at a time
+	maxClientIDs     = 20                   // of the versions of one message
 )
 
 // MessageState implements router.MessageStateful.
@@ -54,7 +55,7 @@ func (r *room) withRequest(c *router.Ctx, o *occupant, out *stanza.Packet, asks 
 	if !asks && earlier.ID == "" || !isPost(out) {
 		return out, nil, nil
 	}
-	if acks.Count(c.Messages(), r.jid.String()) >= acks.MaxRequests {
+	if r.atRequestLimit(c) {
 		return nil, nil, stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("this room has reached the limit of %d requests for acknowledgement in a year; send the message without one", acks.MaxRequests))
 	}
 
@@ -67,6 +68,22 @@ func (r *room) withRequest(c *router.Ctx, o *occupant, out *stanza.Packet, asks 
 	q := acks.Request{ID: rand.Text(), Author: o.id, ClientIDs: withClientIDs(earlier.ClientIDs, out)}
 	out = out.With(stanza.NewBuilder("").Leaf("request", nsAcknowledge, "id", q.ID).Bytes())
 	return out, acks.Attachment(q, earlier.ID, r.readers(c, o.user, people)), nil
+}
+
+func isRecent(q acks.Request) bool { return time.Since(q.Time) < requestYear }
+
+func (r *room) atRequestLimit(c *router.Ctx) bool {
+	if acks.Count(c.Messages(), r.jid.String()) < acks.MaxRequests {
+		return false
+	}
+
+	recent := 0
+	acks.Each(c.Messages(), r.jid.String(), func(q acks.Request) {
+		if isRecent(q) {
+			recent++
+		}
+	})
+	return recent >= acks.MaxRequests
 }
 
 // requestCorrectedBy returns the newest open request for the message that an occupant corrects; zero if there is none.
@@ -169,14 +186,12 @@ func (f *Feature) writeAcknowledgement(ctx context.Context, client, room jid.JID
 		return nil, fault.New(fault.Forbidden, "room.acknowledge", "", router.WallText)
 	}
 
-	notice = stanza.NewBuilder("").Leaf("acknowledged", nsAcknowledge, "id", id, "message", q.Message).Bytes()
 	var record *log.Entry
 	if f.recorder.Covers(room, reader, author) {
-		p := stanza.WithInner(stanza.KindMessage, "", "", client, room, notice)
-		rec := compliance.Record{Type: compliance.Acknowledgement, From: client.String(), To: room.String(), Room: room.String(), RealTo: author.String(), XML: p.AppendTo(nil)}
-		record = compliance.EventEntry(control, rec, []byte(id+" "+occupant))
+		rec, identity := preserve.AcknowledgementRecord(q, occupant, client, author)
+		record = compliance.EventEntry(control, rec, identity)
 	}
-	return notice, capture.Write(ctx, f.r, acks.AcknowledgeEntry(room.String(), id, occupant, record))
+	return preserve.AcknowledgementNotice(q), capture.Write(ctx, f.r, acks.AcknowledgeEntry(room.String(), id, occupant, record))
 }
 
 // awaitRequest also finds a request whose message the room has delivered before this node has applied it.
@@ -250,24 +265,51 @@ func writeCounts(b *stanza.Builder, q acks.Request) {
 	b.Attr("acknowledged", strconv.Itoa(q.Acknowledged))
 }
 
-// deleteEndedRequests deletes the requests that were replaced, have expired or have lost their message.
-func (f *Feature) deleteEndedRequests(ctx context.Context) (more bool, err error) {
-	messages := f.r.Messages()
-	oldest := compliance.DeletionTime(f.r.State(), time.Now()).Add(-requestLifetime)
-	boundary, _ := message.Moved(messages)
-
-	var ended []acks.Request
-	acks.Each(messages, "", func(q acks.Request) {
-		deleted := q.Number >= boundary.Number && !message.Archived(messages, q.Room, q.Number)
-		if q.Closed || deleted || q.Time.Before(oldest) {
-			ended = append(ended, q)
+// endedRequests returns a function that reports whether the message of a request is deleted. For a message in the
+// external archive, that follows from the causes of deletion, so that neither the job nor a report depends on that archive.
+func (f *Feature) endedRequests() func(acks.Request) bool {
+	control, messages := f.r.State(), f.r.Messages()
+	guard := compliance.NewGuard(control, messages, time.Now())
+	purgedBelow := map[string]uint64{}
+	message.EachEdit(messages, 0, func(e message.Edit) bool {
+		if e.RenamedTo == "" {
+			purgedBelow[e.Owner] = min(e.Before, e.Number)
 		}
+		return true
 	})
 
-	for _, q := range ended {
-		if err := capture.Write(ctx, f.r, acks.DeleteEntry(q.Room, q.ID)); err != nil {
+	return func(q acks.Request) bool {
+		if message.Archived(messages, q.Room, q.Number) {
+			return false
+		}
+		if boundary, _ := message.Moved(messages); q.Number >= boundary.Number { // read second, because the message may just have moved
+			return true
+		}
+
+		_, configured := state.Get(control, jid.MustParse(q.Room))
+		destroyedLongAgo := !configured && guard.Now().Sub(q.Time) > requestYear // purges are listed only for some weeks
+		expired := guard.Keeps(compliance.Item{Time: q.Time}, compliance.Age) == compliance.Deletable
+		return q.Number < purgedBelow[q.Room] || destroyedLongAgo || expired
+	}
+}
+
+// deleteEndedRequests deletes the requests that have lost their message. Nothing else deletes one, so it first records
+// what a legal hold has not copied yet.
+func (f *Feature) deleteEndedRequests(ctx context.Context) (more bool, err error) {
+	ended := f.endedRequests()
+	for q := range acks.All(f.r.Messages()) {
+		if !ended(q) {
+			continue
+		}
+
+		if err := preserve.Acknowledgements(ctx, f.r, compliance.Held(f.r.State()), q); err != nil {
 			return false, err
 		}
+		for left := true; left; _, left = acks.Get(f.r.Messages(), q.Room, q.ID) {
+			if err := capture.Write(ctx, f.r, acks.DeleteEntry(q.Room, q.ID)); err != nil {
+				return false, err
+			}
+		}
 	}
-	return len(ended) > 0, nil
+	return false, nil
 }

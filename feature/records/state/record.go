@@ -183,9 +183,20 @@ func recordOf(n uint64, pb *compliancepb.Record) Record {
 // RecordEntry records an event that is not stored as a message. Number is assigned, and so is Time if it is zero.
 // Of several entries with the same identity only the first adds a record. Faults: BadRequest.
 func RecordEntry(r Record, identity []byte) *log.Entry {
-	pb, sum := r.encode(), sha256.Sum256(identity)
-	pb.Once = sum[:16]
+	pb := r.encode()
+	pb.Once = onceKey(identity)
 	return log.New(log.ComplianceRecord, pb)
+}
+
+func onceKey(identity []byte) []byte {
+	sum := sha256.Sum256(identity)
+	return sum[:16]
+}
+
+// HasIdentity reports whether this node stores the record of a RecordEntry.
+func HasIdentity(r fsm.Reader, identity []byte) bool {
+	_, ok := r.Get(once, onceKey(identity))
+	return ok
 }
 
 // Attachment encodes a record for the entry that stores its message, which supplies stanza, time and archive IDs (Append).

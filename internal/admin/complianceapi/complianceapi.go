@@ -301,7 +301,8 @@ type Line struct {
 	Type string    `json:"type"`
 	From string    `json:"from"` // real JIDs
 	To   string    `json:"to"`
-	Room string    `json:"room"` // with the sender's nickname as resource
+	Room string    `json:"room"`           // with the sender's nickname as resource
+	Duty string    `json:"duty,omitempty"` // JID of the duty whose conversation the room is
 	Body string    `json:"body"`
 }
 

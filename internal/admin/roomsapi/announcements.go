@@ -42,6 +42,7 @@ type Request struct {
 	Author       string    `json:"author" label:"Author"`
 	Acknowledged int       `json:"acknowledged" label:"Acknowledged"`
 	Asked        int       `json:"asked" label:"Asked"`
+	Replaced     bool      `json:"replaced" label:"Replaced"` // by the request of a correction
 }
 
 // Reader is a user who was asked.

@@ -31,6 +31,7 @@ const (
 	QueuedInactive Outcome = "queued-inactive" // the recipient cannot log in
 	QueuedPriority Outcome = "queued-priority" // all of the recipient's clients have a negative priority
 	InArchive      Outcome = "in-archive"
+	InConversation Outcome = "in-conversation" // with a duty
 	SentToPeer     Outcome = "sent-to-peer"
 	SentToRemote   Outcome = "sent-to-remote"
 	Received       Outcome = "received"
@@ -41,6 +42,8 @@ const (
 // Outcome sums up the trace. Confirmed alone proves no delivery, because a discarded message has that step too.
 func (t *Trace) Outcome() Outcome {
 	switch {
+	case t.Duty != "":
+		return InConversation
 	case t.bounced():
 		return Bounced
 	case !t.Kept && !t.Gone:

@@ -13,6 +13,8 @@ type TraceQuery struct {
 	Since time.Time `json:"since"`
 	Until time.Time `json:"until"`
 	Limit int       `json:"limit"`
+	// Duties adds the conversations with duties, which only the compliance role may learn of.
+	Duties bool `json:"-"`
 	// Numbers are of messages that the log knows, for the nodes.
 	Numbers []uint64 `json:"numbers,omitempty"`
 }
@@ -57,6 +59,7 @@ type Trace struct {
 	ToPeer   string      `json:"to_peer,omitempty"`   // the peer cluster that has the recipient now
 	Remote   bool        `json:"remote,omitempty"`    // the recipient is on a federated server or a component
 	Obstacle Outcome     `json:"obstacle,omitempty"`  // why it stays queued, if a login is not enough
+	Duty     string      `json:"duty,omitempty"`      // whose conversation has it
 	Steps    []TraceStep `json:"steps"`
 }
 

@@ -54,7 +54,7 @@ func (o *Operator) trace(ctx context.Context, in *adminapi.Body[tracing.TraceQue
 
 	o.p.Logger.Info("messages_traced", "by", operation.CallerOf(ctx).Name,
 		"user", q.User, "with", q.With, "id", q.ID, "since", q.Since, "until", q.Until)
-	q.Numbers = nil
+	q.Numbers, q.Duties = nil, operation.CallerOf(ctx).May(operation.Compliance)
 	out := o.p.Trace(ctx, *q)
 	o.presentSteps(ctx, out.Messages)
 	return out, nil

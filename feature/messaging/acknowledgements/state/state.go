@@ -8,6 +8,7 @@ package state
 
 import (
 	"encoding/binary"
+	"iter"
 	"slices"
 	"time"
 
@@ -18,10 +19,14 @@ import (
 	"muster/log"
 )
 
+// Namespace is that of requests and acknowledgements (docs/xmpp.md).
+const Namespace = "urn:muster:acknowledge:0"
+
 // Limits of requests.
 const (
 	MaxReaders  = 20_000 // of one request: they are written in one entry
-	MaxRequests = 5000   // stored for one room
+	MaxRequests = 5000   // of one room in a year
+	pageSize    = 2000   // requests in one read
 	maxDeleted  = 2000   // readers that one entry deletes
 )
 
@@ -207,14 +212,35 @@ func Get(r fsm.Reader, room, id string) (Request, bool) {
 	return requestOf(key, &row), true
 }
 
-// Each calls fn for the requests of a room, or with "" of all rooms, in no useful order.
+// Each calls fn for the requests of a room, in no useful order.
 func Each(r fsm.Reader, room string, fn func(Request)) {
-	var prefix []byte
-	if room != "" {
-		prefix = fsm.Prefix(room)
-	}
-	for key, row := range fsm.Rows[pb.RequestRow](r, Requests, prefix) {
+	for key, row := range fsm.Rows[pb.RequestRow](r, Requests, fsm.Prefix(room)) {
 		fn(requestOf(key, row))
+	}
+}
+
+// All yields the requests of all rooms. It reads them in pages, so the caller may wait in between.
+func All(r fsm.Reader) iter.Seq[Request] {
+	return func(yield func(Request) bool) {
+		for from := []byte{}; ; {
+			var page []Request
+			r.Scan(Requests, nil, from, func(key, value []byte) bool {
+				var row pb.RequestRow
+				fsm.Decode(Requests, value, &row)
+				page = append(page, requestOf(key, &row))
+				return len(page) < pageSize
+			})
+
+			for _, q := range page {
+				from = fsm.Prefix(q.Room, q.ID)
+				if !yield(q) {
+					return
+				}
+			}
+			if len(page) < pageSize {
+				return
+			}
+		}
 	}
 }
 

@@ -27,6 +27,21 @@ func Of(r fsm.Reader, owner string, from, before uint64, limit int) []Message {
 	return latest(r, numbers, limit)
 }
 
+// OwnersUnder returns the JIDs that begin with a prefix and have an archive.
+func OwnersUnder(r fsm.Reader, prefix string) (all []string) {
+	for from := []byte(prefix); from != nil; {
+		next := from
+		from = nil
+		r.Scan(archives, []byte(prefix), next, func(k, _ []byte) bool {
+			owner, _, _ := bytes.Cut(k, []byte{0})
+			all = append(all, string(owner))
+			from = slices.Concat(owner, []byte{1})
+			return false
+		})
+	}
+	return all
+}
+
 // Between is Of for the messages that two JIDs have exchanged. It reads both archives and both queues.
 func Between(r fsm.Reader, a, b string, from, before uint64, limit int) []Message {
 	var numbers []uint64
