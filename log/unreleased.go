@@ -7,4 +7,6 @@ var (
 	OwnedContent     = gate(11, "Erasing a user or destroying a room also erases the duty conversations, files and logged values that belong to it. What was left earlier stays until muster retention erase-ownerless.")
 	DutyParties      = gate(11, "A deleted duty stays a party to its conversations in the compliance record. Legal holds copy their history once more, and nothing is deleted meanwhile.")
 	EncryptionPolicy = gate(11, "While compliance.enabled is on, end-to-end encrypted messages are rejected and OMEMO keys are not served, unless compliance.allow_encryption is set.")
+
+	MembershipPeriods = gate(11, "The times at which users join and leave groups are stored, so that a room message stays on the side of an ethical wall on which it was written.")
 )

@@ -73,7 +73,7 @@ func (f *Feature) encodeExport() ([]byte, error) {
 }
 
 // presumedKey is the key in export.Members of a party's presumed members.
-func presumedKey(p state.Party) string { return p.Key() + "\npresumed" }
+func presumedKey(p state.Party) string { return p.Key() + state.PresumedSuffix }
 
 func digestOf(body []byte) string {
 	sum := sha256.Sum256(body)

@@ -13,6 +13,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"muster/feature/contacts/blocking/state"
 	duties "muster/feature/identity/duties/state"
@@ -73,6 +74,7 @@ const bothSides = 3
 type wall struct {
 	state.Wall
 	peerID, peerName string // empty: this cluster defines it
+	created          time.Time
 }
 
 // label names a wall for administrators.
@@ -87,7 +89,7 @@ func (w *wall) label() string {
 func meshWalls(r fsm.Reader) (all []wall) {
 	for _, c := range append([]state.PeerCopy{{Walls: state.AllWalls(r)}}, state.PeerCopies(r)...) {
 		for _, w := range c.Walls {
-			all = append(all, wall{w, c.ID, c.Name})
+			all = append(all, wall{w, c.ID, c.Name, state.WallCreated(r, c.ID, w.Name)})
 		}
 	}
 	return all
@@ -95,14 +97,16 @@ func meshWalls(r fsm.Reader) (all []wall) {
 
 // walls implements router.Walls.
 type walls struct {
-	state      fsm.Reader
-	all        []wall
-	users      map[jid.JID][]side // sorted by wall
-	domains    map[string][]side
-	groups     map[string]bool // IDs of the parties
-	imDomain   func(string) bool
-	peerDomain func(string) bool // an IM domain of a peer cluster
-	problems   []Problem         // of this cluster's walls, and of the groups that it contributes to its peers' walls
+	state       fsm.Reader
+	all         []wall
+	users       map[jid.JID][]side // sorted by wall
+	domains     map[string][]side
+	parties     map[string][]side    // by groups.Period.Group
+	memberships map[jid.JID][]string // keys of parties
+	groups      map[string]bool      // IDs of the parties
+	imDomain    func(string) bool
+	peerDomain  func(string) bool // an IM domain of a peer cluster
+	problems    []Problem         // of this cluster's walls, and of the groups that it contributes to its peers' walls
 }
 
 func join(sides []side, s side) []side {
@@ -117,7 +121,7 @@ func join(sides []side, s side) []side {
 // compile reads all walls; nil if there are none.
 func compile(r fsm.Reader, imDomain, peerDomain func(string) bool) *walls {
 	w := &walls{state: r, all: meshWalls(r), users: map[jid.JID][]side{}, domains: map[string][]side{}, groups: map[string]bool{},
-		imDomain: imDomain, peerDomain: peerDomain}
+		parties: map[string][]side{}, memberships: map[jid.JID][]string{}, imDomain: imDomain, peerDomain: peerDomain}
 	if len(w.all) == 0 {
 		return nil
 	}
@@ -131,8 +135,16 @@ func compile(r fsm.Reader, imDomain, peerDomain func(string) bool) *walls {
 					continue
 				}
 				key := wall.peerID + "\x00" + p.Key()
+				id := state.PeriodID(wall.peerID, p.Key())
+				if isLocalParty(&wall, p) {
+					id = p.GroupID()
+				}
+				w.parties[id] = join(w.parties[id], s)
 				if _, ok := known[key]; !ok {
 					known[key] = meshMembers(r, reported, &wall, p)
+					for _, m := range known[key] {
+						w.memberships[m.who] = append(w.memberships[m.who], id)
+					}
 				}
 				for _, m := range known[key] {
 					w.users[m.who] = join(w.users[m.who], side{n, s.which, m.presumed})
@@ -270,42 +282,6 @@ func (w *walls) dividing(first, second []side) *wall {
 
 // Separates implements router.Walls.
 func (w *walls) Separates(a, b jid.JID) bool { return w.between(a, b) != nil }
-
-// SeparatesAuthor implements router.Walls. If a deleted author's groups are unknown, it may have been on either side.
-func (w *walls) SeparatesAuthor(reader jid.JID, a router.Author) bool {
-	author, err := jid.Parse(a.Account)
-	if err != nil {
-		return false
-	}
-	if author.Local == "" || user.Exists(w.state, a.Account) {
-		return w.Separates(reader, author)
-	}
-
-	if ids, known := groups.OfDeleted(w.state, a.Account); known {
-		return w.separatesDeleted(reader, author, ids)
-	}
-	return user.IsLocal(w.state, author) || w.Separates(reader, author)
-}
-
-func (w *walls) separatesDeleted(j, deleted jid.JID, groups []string) bool {
-	own := w.sidesOf(j)
-	var former []side
-	for _, at := range own {
-		wall := &w.all[at.wall]
-		for i, parties := range wall.Sides {
-			for _, p := range parties {
-				switch {
-				case p.Kind == state.Domain:
-				case !isLocalParty(wall, p): // a peer does not report who was in its wall groups
-					return true
-				case slices.Contains(groups, p.GroupID()):
-					former = join(former, side{wall: at.wall, which: 1 << i})
-				}
-			}
-		}
-	}
-	return w.dividing(own, w.withDomains(former, deleted)) != nil
-}
 
 // Covers implements router.Walls.
 func (w *walls) Covers(j jid.JID) bool { return len(w.sidesOf(j)) > 0 }

@@ -4,6 +4,7 @@ import (
 	"slices"
 	"time"
 
+	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
@@ -11,9 +12,6 @@ import (
 	"muster/internal/jid"
 	"muster/router"
 )
-
-// clockSkew allows for the different clocks of the message log and the control log.
-const clockSkew = 10 * time.Second
 
 // WithinWalls narrows a match of room messages to those whose authors no ethical wall separates from a reader. match may be nil.
 // A room's archive keeps the JID that a renamed author had at the time.
@@ -29,6 +27,11 @@ func WithinWalls(r *router.Router, reader jid.JID, match func(*message.Message) 
 	}
 }
 
+// MayHaveWritten reports whether a reader may be the author of a room message, and so can read it across a wall.
+func MayHaveWritten(r *router.Router, reader jid.JID, m *message.Message) bool {
+	return slices.Contains(possibleAuthors(r.State(), m), reader.Bare().String())
+}
+
 // mayRead reports whether a reader may read a message whichever of some accounts wrote it.
 func mayRead(r *router.Router, reader jid.JID, m *message.Message, accounts []string) bool {
 	from, _ := jid.Parse(m.From) // zero: on no side
@@ -37,13 +40,13 @@ func mayRead(r *router.Router, reader jid.JID, m *message.Message, accounts []st
 	})
 }
 
-// possibleAuthors returns the present names of all accounts that had a message's JID within clockSkew of its time. The
+// possibleAuthors returns the present names of all accounts that had a message's JID within groups.ClockSkew of its time. The
 // earliest holder comes first.
 func possibleAuthors(r fsm.Reader, m *message.Message) []string {
-	from, until := m.Time.Add(-clockSkew), m.Time.Add(clockSkew+time.Nanosecond) // until is exclusive
+	from, until := m.Time.Add(-groups.ClockSkew), m.Time.Add(groups.ClockSkew+time.Nanosecond) // until is exclusive
 	createdLater := func() bool {
 		holder, held := user.Get(r, m.From)
-		return held && holder.Created.After(m.Time.Add(clockSkew))
+		return held && holder.Created.After(m.Time.Add(groups.ClockSkew))
 	}
 
 	names := []string{compliance.PresentName(r, m.From, from)}

@@ -65,10 +65,16 @@ func (r *room) joinHistory(c *router.Ctx, reader jid.JID, w wanted) []message.Me
 	if request.walls != nil {
 		request.sides = request.walls.Sides(reader)
 	}
-	if h := &r.lastHistory; h.request != request || time.Since(h.read) > historyCacheFor {
-		*h = historyCache{request: request, list: r.readHistory(c, reader, w), read: time.Now()}
+	if h := &r.lastHistory; h.request == request && time.Since(h.read) <= historyCacheFor {
+		return h.list
 	}
-	return r.lastHistory.list
+
+	list := r.readHistory(c, reader, w)
+	own := func(m message.Message) bool { return archive.MayHaveWritten(r.f.r, reader, &m) }
+	if request.sides == "" || !slices.ContainsFunc(list, own) { // the reader may have written them on the other side
+		r.lastHistory = historyCache{request: request, list: list, read: time.Now()}
+	}
+	return list
 }
 
 // readHistory returns the messages for a joining client, oldest first.

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"muster/feature/contacts/blocking/state/blockingpb"
+	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -96,10 +97,15 @@ func changePeerWalls(tx *fsm.Tx, body *blockingpb.PeerWallsChange) error {
 		if !user.IsAccountJID(m.Jid) {
 			return fault.New(fault.BadRequest, "wall.peer", m.Jid, "a member must be a bare JID")
 		}
+		notePeriod(tx, body.Peer, m, true)
 		tx.Put(PeerWallMembers, PeerMember{Party: m.Party, JID: m.Jid}.key(body.Peer), nil)
 	}
 	for _, m := range body.Remove {
+		notePeriod(tx, body.Peer, m, false)
 		tx.Delete(PeerWallMembers, PeerMember{Party: m.Party, JID: m.Jid}.key(body.Peer))
+	}
+	if body.Walls != nil {
+		notePeerWalls(tx, body.Peer, body.Walls.Walls)
 	}
 	if body.Walls.GetName() != "" {
 		tx.Save(PeerWalls, []byte(body.Peer), body.Walls)
@@ -107,6 +113,37 @@ func changePeerWalls(tx *fsm.Tx, body *blockingpb.PeerWallsChange) error {
 		tx.Delete(PeerWalls, []byte(body.Peer))
 	}
 	return nil
+}
+
+// PresumedSuffix follows the Party.Key under which a peer reports presumed members.
+const PresumedSuffix = "\npresumed"
+
+// PeriodID returns the groups.Period.Group of a party that a peer reports.
+func PeriodID(peerID, partyKey string) string {
+	if id, shared := strings.CutPrefix(partyKey, LDAPGroup+":"); shared {
+		return id
+	}
+	return "peer:" + peerID + ":" + partyKey
+}
+
+// notePeriod precedes the change of a reported membership. A presumed one, which is reported twice, is recorded too.
+func notePeriod(tx *fsm.Tx, peerID string, m *blockingpb.PeerMember, joins bool) {
+	_, had := tx.Get(PeerWallMembers, PeerMember{Party: m.Party, JID: m.Jid}.key(peerID))
+	if had != joins && !strings.HasSuffix(m.Party, PresumedSuffix) {
+		groups.NotePeriod(tx, m.Jid, PeriodID(peerID, m.Party), joins)
+	}
+}
+
+// notePeerWalls precedes the replacement of a peer's walls.
+func notePeerWalls(tx *fsm.Tx, peerID string, next []*blockingpb.Wall) {
+	var before blockingpb.PeerWalls
+	fsm.Load(tx, PeerWalls, []byte(peerID), &before)
+	for _, w := range slices.Concat(before.Walls, next) {
+		same := func(other *blockingpb.Wall) bool { return other.Name == w.Name }
+		if stays := slices.ContainsFunc(next, same); stays != slices.ContainsFunc(before.Walls, same) {
+			noteWall(tx, peerID, w.Name, stays)
+		}
+	}
 }
 
 // extendPeerMemberships puts a user's new JID behind the peers' walls at once, because a peer may be unreachable.

@@ -37,7 +37,7 @@ var fromList = []byte{1}
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/contacts/blocking/state",
-		Tables: []*fsm.Table{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, groups.WallGroups, groups.WallMembers, PeerWalls, PeerWallMembers},
+		Tables: []*fsm.Table{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, wallTimes, groups.WallGroups, groups.WallMembers, PeerWalls, PeerWallMembers},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.BlockAdd: add, log.BlockRemove: remove, log.PrivacyPut: fsm.HandleEntry(putList), log.PrivacyDefault: fsm.HandleEntry(setDefault),
 			log.WallPut: putWall, log.WallGroup: changeGroup, log.WallPeer: fsm.Handle(changePeerWalls),

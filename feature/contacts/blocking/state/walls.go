@@ -3,6 +3,7 @@ package state
 import (
 	"slices"
 	"strings"
+	"time"
 
 	"muster/feature/contacts/blocking/state/blockingpb"
 	groups "muster/feature/identity/groups/state"
@@ -25,6 +26,26 @@ const (
 
 // Walls is the table of ethical walls.
 var Walls = fsm.NewTable("blocking.walls", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(5) // name → wall
+
+// wallTimes maps a peer ID, or "", and the name of a wall to the time at which this cluster got the wall.
+var wallTimes = fsm.NewTable("blocking.wall-times", fsm.Impersonal).Since(log.MembershipPeriods)
+
+// WallCreated returns when this cluster got a wall; zero if that was below log.MembershipPeriods.
+func WallCreated(r fsm.Reader, peerID, name string) time.Time {
+	row, _ := r.Get(wallTimes, fsm.Key(peerID, name))
+	created, _ := time.Parse(time.RFC3339Nano, string(row))
+	return created
+}
+
+func noteWall(tx *fsm.Tx, peerID, name string, created bool) {
+	switch {
+	case tx.Version() < log.MembershipPeriods:
+	case created:
+		tx.Put(wallTimes, fsm.Key(peerID, name), tx.Time().UTC().AppendFormat(nil, time.RFC3339Nano))
+	default:
+		tx.Delete(wallTimes, fsm.Key(peerID, name))
+	}
+}
 
 // The kinds of parties.
 const (
@@ -152,6 +173,7 @@ func putWall(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.NotFound, "wall.delete", w.Name, "there is no such wall")
 	case a+b == 0:
 		tx.Delete(Walls, key)
+		noteWall(tx, "", w.Name, false)
 		return nil
 	case min(a, b) == 0 || max(a, b) > MaxParties:
 		return fault.New(fault.BadRequest, op, w.Name, "each side needs 1 to 100 groups or domains")
@@ -167,6 +189,9 @@ func putWall(tx *fsm.Tx, e *log.Entry) error {
 		case p.Kind != LocalGroup && p.Kind != LDAPGroup && p.Kind != Domain, p.Name == "":
 			return fault.New(fault.BadRequest, op, w.Name, "malformed party")
 		}
+	}
+	if _, exists := tx.Get(Walls, key); !exists {
+		noteWall(tx, "", w.Name, true)
 	}
 	tx.Save(Walls, key, &body)
 	return nil

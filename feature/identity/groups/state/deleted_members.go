@@ -13,12 +13,23 @@ import (
 // formerGroups outlives an account, as its room messages do, to which ethical walls still apply.
 var formerGroups = fsm.NewTable("groups.former", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.FormerGroups) // user.ReleaseKey of the alias → fsm.Key of the IDs
 
-// recordFormerGroups is fsm.Module.UserDeleting.
+// recordFormerGroups is fsm.Module.UserDeleting. name is an alias if the account was deleted earlier.
 func recordFormerGroups(tx *fsm.Tx, name string) error {
+	alias := name
 	if u, ok := user.Get(tx, name); ok && tx.Version() >= log.FormerGroups {
-		putFormerGroups(tx, user.Alias(name, u.ID()), Of(tx, name))
+		alias = user.Alias(name, u.ID())
+		putFormerGroups(tx, alias, Of(tx, name))
 	}
+	keepOnlyIDs(tx, name, alias)
 	return nil
+}
+
+// keepOnlyIDs erases a user's periods. Their groups then count for all of the user's messages.
+func keepOnlyIDs(tx *fsm.Tx, name, alias string) {
+	if ids := erasePeriods(tx, name); len(ids) > 0 {
+		kept, _ := OfDeleted(tx, alias)
+		putFormerGroups(tx, alias, slices.Compact(slices.Sorted(slices.Values(slices.Concat(ids, kept, Of(tx, name))))))
+	}
 }
 
 func putFormerGroups(tx *fsm.Tx, alias string, ids []string) {

@@ -34,7 +34,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/identity/groups/state",
-		Tables:         []*fsm.Table{Groups, Members, memberships, Sources, Rosters, people, Revisions, formerGroups, Followed, Followers, followLinks},
+		Tables:         []*fsm.Table{Groups, Members, memberships, Sources, Rosters, people, Revisions, formerGroups, periods, Followed, Followers, followLinks},
 		Handlers:       map[log.Kind]fsm.Handler{log.UserGroupUpdate: fsm.Handle(update), log.UserGroupSource: fsm.Handle(setSource), log.DirectoryGroup: fsm.Handle(updateRoster)},
 		UserCreated:    createUser,
 		UserDeleting:   recordFormerGroups,
@@ -46,6 +46,7 @@ func Module() fsm.Module {
 		ContactRenamed: fsm.ForContacts(moveMemberships),
 		ContactDeleted: fsm.AsForUsers(deletePeerUser),
 		RightsShelved:  shelveUser,
+		Redate:         redatePeriods,
 		Upgraded:       upgrade,
 		Revoked:        laterRevocation,
 	}

@@ -112,11 +112,13 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 		changed = JIDs(tx, u.Id)
 	}
 	for _, name := range changed {
+		noteChange(tx, u.Id, name, nil)
 		removeMember(tx, u.Id, row, name)
 	}
 	removed := len(changed)
 	for _, m := range u.Put {
 		if !u.Delete && (m.Restricted || user.Exists(tx, m.Jid) || !user.IsLocal(tx, jid.MustParse(m.Jid))) {
+			noteChange(tx, u.Id, m.Jid, new(memberOf(m)))
 			putMember(tx, u.Id, row, memberOf(m))
 			changed = append(changed, m.Jid)
 		}

@@ -69,6 +69,7 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 
 func moveMemberships(tx *fsm.Tx, from, to string) error {
 	dropPredecessor(tx, to)
+	movePeriods(tx, from, to)
 	eachMembership(tx, from, func(id string, row *groupspb.GroupRow, m Member) {
 		removeMember(tx, id, row, from)
 		m.JID = to
@@ -80,6 +81,9 @@ func moveMemberships(tx *fsm.Tx, from, to string) error {
 // deletePeerUser leaves the JID behind its walls until it has another holder, because the peer may restore the user
 // long before this cluster learns of it.
 func deletePeerUser(tx *fsm.Tx, name string) error {
+	if user.IsStandIn(name) {
+		keepOnlyIDs(tx, name, name)
+	}
 	eachMembership(tx, name, func(id string, row *groupspb.GroupRow, m Member) {
 		if m.Restricted, m.deleted = true, cmp.Or(m.deleted, tx.Index()); user.IsStandIn(name) {
 			removeMember(tx, id, row, name)
@@ -98,6 +102,7 @@ func dropPredecessor(tx *fsm.Tx, name string) {
 			m.deleted = 0
 			putMember(tx, id, row, m)
 		} else if m.deleted != 0 {
+			noteChange(tx, id, name, nil)
 			removeMember(tx, id, row, name)
 		}
 	})
@@ -107,6 +112,7 @@ const keptGroups = "groups" // ID → Kept
 
 func retainUser(tx *fsm.Tx, name, alias string) error {
 	retainFollows(tx, name, alias)
+	movePeriods(tx, name, alias)
 	for _, id := range slices.DeleteFunc(Of(tx, name), IsHolders) { // a restored user is not on duty
 		row, _ := loadGroup(tx, id)
 		m, _ := MemberOf(tx, id, name)
@@ -144,6 +150,7 @@ func restoreUser(tx *fsm.Tx, alias, name string) error {
 		save(tx, k.Key, row)
 	}
 	restoreFollows(tx, alias, name)
+	movePeriods(tx, alias, name)
 	return derive(tx, name)
 }
 

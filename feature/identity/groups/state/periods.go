@@ -1,0 +1,145 @@
+package state
+
+import (
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/jid"
+	"muster/log"
+)
+
+// Ethical walls judge a message by the groups that its author had at the time. A membership without a row has lasted
+// since before log.MembershipPeriods. The rows follow the account, and its erasure leaves only their IDs in formerGroups.
+
+// periods maps the user.ReleaseKey of a JID or alias, and a group ID, to the times of joining and leaving in turn.
+var periods = fsm.NewTable("groups.periods", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(log.MembershipPeriods)
+
+// maxPeriods bounds the periods of one user in one group. Beyond it the oldest two are merged.
+const maxPeriods = 32
+
+// ClockSkew allows for the different clocks of the message log and the control log. A message that is this close to a
+// change of its author's JID or groups counts for both states.
+const ClockSkew = 10 * time.Second
+
+// Period is a time during which a user was in a group.
+type Period struct {
+	Group       string
+	From, Until time.Time // zero: since ever, and still
+}
+
+func periodKey(name, id string) []byte { return append(user.ReleaseKey(name), id...) }
+
+// Periods returns the recorded periods of a JID or an alias.
+func Periods(r fsm.Reader, name string) (all []Period) {
+	prefix := user.ReleaseKey(name)
+	r.Scan(periods, prefix, nil, func(k, v []byte) bool {
+		for pair := range slices.Chunk(decodeTimes(v), 2) {
+			p := Period{Group: string(k[len(prefix):])}
+			if pair[0] != 0 {
+				p.From = time.Unix(0, pair[0])
+			}
+			if len(pair) == 2 {
+				p.Until = time.Unix(0, pair[1])
+			}
+			all = append(all, p)
+		}
+		return true
+	})
+	return all
+}
+
+// NotePeriod records that a user has joined or left a group. id may also stand for a group of a peer cluster.
+func NotePeriod(tx *fsm.Tx, name, id string, joined bool) {
+	j, err := jid.Parse(name)
+	if tx.Version() < log.MembershipPeriods || IsHolders(id) || err != nil || user.IsLocal(tx, j) && !user.Exists(tx, name) {
+		return
+	}
+
+	row, _ := tx.Get(periods, periodKey(name, id))
+	times := decodeTimes(row)
+	switch open := len(times)%2 == 1; {
+	case open && joined:
+		return
+	case !open && !joined: // the beginning is unknown
+		times = append(times, slices.Max(append(times, 0)))
+	}
+
+	times = append(times, tx.Time().UnixNano())
+	if len(times) > 2*maxPeriods {
+		times = slices.Delete(times, 1, 3)
+	}
+	tx.Put(periods, periodKey(name, id), encodeTimes(times))
+}
+
+// noteChange is NotePeriod for a member who is about to be put, or with nil removed. A presumed membership has no
+// period: it turns out to have lasted since ever, or never to have existed.
+func noteChange(tx *fsm.Tx, id, name string, next *Member) {
+	if tx.Version() < log.MembershipPeriods {
+		return
+	}
+
+	before, listed := MemberOf(tx, id, name)
+	joins := !listed && next != nil && !next.Presumed()
+	leaves := listed && next == nil && !before.Presumed()
+	if joins || leaves {
+		NotePeriod(tx, name, id, joins)
+	}
+}
+
+// movePeriods moves a user's rows to another JID. Where that has a row, as a user's duplicate can, one period spans both.
+func movePeriods(tx *fsm.Tx, from, to string) {
+	prefix := user.ReleaseKey(from)
+	for _, key := range fsm.Keys(tx, periods, prefix) {
+		row, _ := tx.Get(periods, key)
+		target := periodKey(to, string(key[len(prefix):]))
+		if other, taken := tx.Get(periods, target); taken {
+			row = encodeTimes([]int64{0, slices.Max(slices.Concat(decodeTimes(row), decodeTimes(other)))})
+		}
+		tx.Delete(periods, key)
+		tx.Put(periods, target, row)
+	}
+}
+
+// erasePeriods deletes a user's rows, and returns the IDs of their groups.
+func erasePeriods(tx *fsm.Tx, name string) (ids []string) {
+	prefix := user.ReleaseKey(name)
+	for _, key := range fsm.Keys(tx, periods, prefix) {
+		ids = append(ids, string(key[len(prefix):]))
+		tx.Delete(periods, key)
+	}
+	return ids
+}
+
+// redatePeriods is fsm.Module.Redate. A move that lies in the future would put new messages on the old side.
+func redatePeriods(tx *fsm.Tx, now time.Time) (more bool, _ error) {
+	for _, key := range fsm.Keys(tx, periods, nil) {
+		row, _ := tx.Get(periods, key)
+		times := decodeTimes(row)
+		if slices.Max(times) <= now.UnixNano() {
+			continue
+		}
+
+		for i := range times {
+			times[i] = min(times[i], now.UnixNano())
+		}
+		tx.Put(periods, key, encodeTimes(times))
+	}
+	return false, nil
+}
+
+func decodeTimes(row []byte) (times []int64) {
+	for b := range slices.Chunk(row, 8) {
+		times = append(times, int64(binary.BigEndian.Uint64(b)))
+	}
+	return times
+}
+
+func encodeTimes(times []int64) (row []byte) {
+	for _, t := range times {
+		row = binary.BigEndian.AppendUint64(row, uint64(t))
+	}
+	return row
+}
