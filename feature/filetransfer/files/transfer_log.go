@@ -11,8 +11,10 @@ import (
 	"time"
 
 	"muster/feature/filetransfer/files/state"
+	duties "muster/feature/identity/duties/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm/config"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
@@ -302,7 +304,13 @@ type LogLine struct {
 	File string    `json:"file"`
 }
 
-func (f *Feature) opLog(_ context.Context, in *LogQuery) (*LogLines, error) {
+// concernsDuty reports whether a recipient is a duty or a conversation with one, which says who has consulted it.
+func (f *Feature) concernsDuty(recipient string) bool {
+	to, err := jid.Parse(recipient)
+	return err == nil && (duties.IsConversation(to) || user.IsDuty(f.r.State(), recipient))
+}
+
+func (f *Feature) opLog(ctx context.Context, in *LogQuery) (*LogLines, error) {
 	user := ""
 	if in.User != "" {
 		u, err := jid.Parse(in.User)
@@ -321,6 +329,9 @@ func (f *Feature) opLog(_ context.Context, in *LogQuery) (*LogLines, error) {
 			return false
 		}
 		if user != "" && e.Who != user && e.To != user && e.Owner != user || id != "" && !fileid.Matches(e.File, id) {
+			return true
+		}
+		if !operation.CallerOf(ctx).May(operation.Compliance) && f.concernsDuty(e.To) {
 			return true
 		}
 		if !operation.Matches(in.Search, e.What, e.Who, e.To, e.Name, e.From, fileid.Public(e.File)) {

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/admin/roomsapi"
@@ -115,6 +116,16 @@ func (f *Feature) isSoleOwner(r state.Room, user string) bool {
 	return !slices.ContainsFunc(state.People(f.r.State(), r.JID), isOtherOwner)
 }
 
+// shownTo is named for the operations of the reader role. A conversation with a duty says who has consulted it, so
+// it exists only for those who may read the compliance record.
+func (f *Feature) shownTo(ctx context.Context, op, name string) (jid.JID, error) {
+	room, err := f.named(op, name)
+	if err == nil && duties.IsConversation(room) && !operation.CallerOf(ctx).May(operation.Compliance) {
+		return jid.JID{}, fault.New(fault.NotFound, op, name, "there is no such room")
+	}
+	return room, err
+}
+
 // named reads a room's address; it must be one of this cluster's rooms.
 func (f *Feature) named(op, name string) (jid.JID, error) {
 	room, err := jid.Parse(name)
@@ -127,8 +138,8 @@ func (f *Feature) named(op, name string) (jid.JID, error) {
 	return room, nil
 }
 
-func (f *Feature) opShow(_ context.Context, q *roomsapi.RoomName) (*roomsapi.RoomDetails, error) {
-	room, err := f.named("room.show", q.Room)
+func (f *Feature) opShow(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.RoomDetails, error) {
+	room, err := f.shownTo(ctx, "room.show", q.Room)
 	if err != nil {
 		return nil, err
 	}
@@ -148,7 +159,7 @@ func (f *Feature) opShow(_ context.Context, q *roomsapi.RoomName) (*roomsapi.Roo
 }
 
 func (f *Feature) opOccupants(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.RoomOccupants, error) {
-	room, err := f.named("room.occupants", q.Room)
+	room, err := f.shownTo(ctx, "room.occupants", q.Room)
 	if err != nil {
 		return nil, err
 	}
