@@ -99,6 +99,9 @@ func (f *Feature) show(c *router.Ctx, n *notice) {
 		if !at.Available() || n.deniedTo(c.Router(), at.JID) {
 			continue
 		}
+		if n.session == 0 && !n.client && f.showsOwnDuty(at, n.from.Bare()) {
+			continue
+		}
 		if !accepts(c, at, n.from) {
 			if n.stanza.Type == stanza.TypeUnavailable { // it ended before the session was muted
 				hide(c, at, n.from.Bare(), n.from.Resource)

@@ -46,6 +46,7 @@ type Feature struct {
 	complete  []Completer
 	reg       *router.Registry
 	absences  *absence.Feature
+	duties    Duties
 	choices   choices.Store
 	temporary TemporarySubscriptions
 	audience  *audience

@@ -106,7 +106,7 @@ func (f *Feature) Current(subject, watcher jid.JID) (all []*stanza.Packet, subsc
 		return nil, false
 	}
 	r := f.reg.Router()
-	rows, _ := rules.Visible(r, r.PresenceStore().Rows(subject), watcher)
+	rows, _ := rules.Visible(r, f.rowsFor(subject, watcher), watcher)
 	for i := range rows {
 		all = append(all, current(&rows[i], watcher))
 	}

@@ -95,7 +95,7 @@ func (f *Feature) probed(c *router.Ctx, p *stanza.Packet) {
 		return
 	}
 
-	rows, _ := rules.Visible(c.Router(), c.Router().PresenceStore().Rows(c.User()), asker)
+	rows, _ := rules.Visible(c.Router(), f.rowsFor(c.User(), asker), asker)
 	for i := range rows {
 		if p.To.IsBare() || p.To.Resource == rows[i].Resource {
 			c.Route(current(&rows[i], asker))

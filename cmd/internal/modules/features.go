@@ -156,6 +156,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	availability.UseChoices(chosen)
 	availability.UseRecorder(records.Recorder())
 	presences.UseDelivery(availability)
+	availability.UseDuties(presences)
 	queue.OnSent(availability.Sent)
 	rules.OnRules(availability.ApplyRules)
 	adHoc := temporary.New(presences, nodes)

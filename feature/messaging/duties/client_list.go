@@ -58,6 +58,8 @@ func (f *Feature) listForClient(c *router.Ctx, iq *stanza.Packet) {
 		for _, h := range d.Holders(r) {
 			if f.r.May(me, router.SeeHolder, h.JID) {
 				b.Leaf("holder", "", "jid", h.JID.String(), "name", h.Name, "until", endtime.Format(h.Until))
+			} else {
+				b.Leaf("holder", "", "name", state.Unnamed)
 			}
 		}
 		if d.HeldBy(r, me) {

@@ -249,7 +249,7 @@ func (f *Feature) Inputs(u jid.JID) []Input {
 
 // inputsOf returns the inputs of some sessions, and with account those that belong to no session.
 func (f *Feature) inputsOf(u jid.JID, rows []presencestore.Row, account bool) []Input {
-	if in, isDuty := f.dutyInput(u); isDuty && account {
+	if in, isDuty := f.dutyInput(u, jid.JID{}); isDuty && account {
 		return []Input{in}
 	}
 

@@ -4,8 +4,10 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"muster/feature/contacts/blocking/reach"
+	blocking "muster/feature/contacts/blocking/state"
 	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/presence/absence"
@@ -13,10 +15,12 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
+	"muster/router/presencestore"
+	"muster/router/stanza"
 )
 
-// A duty has one input: its most available holder, as a stranger would see her. All watchers get the same presence. No
-// ethical wall lies between them and a holder, because a duty is behind the walls of its members.
+// A duty has one input: its most available holder, as the watcher may see her. A stranger's view is published, and
+// DutyFor has that of the watchers whom a holder's blocklist or privacy lists treat otherwise.
 
 // Duty is the kind of a duty's input.
 const Duty Kind = "duty"
@@ -95,25 +99,81 @@ func (f *Feature) watchDuties(reg *router.Registry) {
 
 func (f *Feature) isOnDuty(u jid.JID) bool { return len(f.duties.get().heldBy[u]) > 0 }
 
-// dutyInput returns the input of a duty; false for any other JID.
-func (f *Feature) dutyInput(duty jid.JID) (Input, bool) {
-	holders, isDuty := f.duties.get().byDuty[duty]
-	if len(holders) == 0 {
-		return Input{Kind: Duty, State: Offline, Note: textVacant}, isDuty
-	}
-
-	best := holderInput(holders[0], Offline)
-	for _, h := range holders {
-		if !f.has(h.JID) {
+// dutyInput returns the input of a duty for a watcher, who is a stranger if zero; false for any other JID.
+func (f *Feature) dutyInput(duty, watcher jid.JID) (Input, bool) {
+	best, isDuty := f.offlineInput(duty, watcher)
+	for _, h := range f.duties.get().byDuty[duty] {
+		if !f.has(h.JID) || !f.router.May(watcher, router.SeeHolder, h.JID) {
 			continue
 		}
-		rows, account := reach.Visible(f.router, h.JID, jid.JID{})
+		viewer := watcher
+		if watcher.Bare() == h.JID { // an invisible holder must not take the duty for available
+			viewer = jid.JID{}
+		}
+		rows, account := reach.Visible(f.router, h.JID, viewer)
 		state := f.Compose(f.inputsOf(h.JID, rows, account)).State
 		if slices.Index(byAvailability, state) < slices.Index(byAvailability, best.State) {
 			best = holderInput(h, state)
 		}
 	}
-	return best, true
+	return best, isDuty
+}
+
+// offlineInput is dutyInput while all holders are offline.
+func (f *Feature) offlineInput(duty, watcher jid.JID) (Input, bool) {
+	holders, isDuty := f.duties.get().byDuty[duty]
+	if len(holders) == 0 {
+		return Input{Kind: Duty, State: Offline, Note: textVacant}, isDuty
+	}
+
+	for _, h := range holders {
+		if f.router.May(watcher, router.SeeHolder, h.JID) {
+			return holderInput(h, Offline), true
+		}
+	}
+	return holderInput(duties.Holder{Name: duties.Unnamed}, Offline), true
+}
+
+// isSelective reports whether a holder of a duty may show watchers different presence. It is false for any other JID.
+func (f *Feature) isSelective(duty jid.JID) bool {
+	return slices.ContainsFunc(f.duties.get().byDuty[duty], func(h duties.Holder) bool {
+		rules := reach.Load(f.router.State(), h.JID)
+		return len(rules.Blocked) > 0 || reach.Denies(rules.InForce(0), blocking.PresenceOut) || reach.HasConcealedSession(f.router.PresenceStore().Rows(h.JID))
+	})
+}
+
+// ownDutyInput returns a duty's input for a watcher, if it differs from a stranger's.
+func (f *Feature) ownDutyInput(duty, watcher jid.JID) (_ Input, differs bool) {
+	if !f.isSelective(duty) {
+		return Input{}, false
+	}
+
+	own, _ := f.dutyInput(duty, watcher)
+	published, _ := f.dutyInput(duty, jid.JID{})
+	return own, own != published
+}
+
+// DutyFor implements presence.Duties.
+func (f *Feature) DutyFor(duty, watcher jid.JID) ([]presencestore.Row, absence.Notice, bool) {
+	in, differs := f.ownDutyInput(duty, watcher)
+	if !differs || in.State == Offline {
+		return nil, absence.Notice{Text: in.Note, Until: in.Until}, differs
+	}
+
+	p := stanza.WithInner(stanza.KindPresence, "", "", duty.WithResource(Resource), jid.JID{}, f.children(composeDuty(&in), absence.Notice{}))
+	return []presencestore.Row{{User: duty, Resource: Resource, Priority: priority, Since: time.Now(), Presence: p.AppendTo(nil)}}, absence.Notice{}, true
+}
+
+// WatchDuties implements presence.Duties.
+func (f *Feature) WatchDuties(fn func(duty jid.JID)) {
+	selective := map[jid.JID]bool{} // only work calls the watchers
+	f.watchers = append(f.watchers, func(u jid.JID) {
+		was, is := selective[u], f.isSelective(u)
+		if was || is {
+			selective[u] = is
+			fn(u)
+		}
+	})
 }
 
 // holderInput repeats the end of the shift in the note, for other vendors' clients. The web chat translates that form.
@@ -135,11 +195,9 @@ func composeDuty(in *Input) Presence {
 
 // OfflineDuty implements absence.Duties.
 func (f *Feature) OfflineDuty(duty jid.JID) (absence.Notice, bool) {
-	holders, isDuty := f.duties.get().byDuty[duty]
-	if len(holders) == 0 {
-		return absence.Notice{Text: textVacant}, isDuty
+	in, isDuty := f.offlineInput(duty, jid.JID{})
+	if !isDuty {
+		return absence.Notice{}, false
 	}
-
-	in := holderInput(holders[0], Offline)
 	return absence.Notice{Text: in.Note, Until: in.Until}, true
 }

@@ -41,11 +41,11 @@ func (f *Feature) explain(ctx context.Context, in *composedapi.Who) (*composedap
 	if err != nil {
 		return nil, err
 	}
-	return f.explained(u, f.clientNames(ctx, u)), nil
+	return f.explained(u, f.inputsShown(u, seesInvisible(ctx)), f.clientNames(ctx, u)), nil
 }
 
-func (f *Feature) explained(u jid.JID, names clientNames) *composedapi.Explained {
-	inputs, known := f.Inputs(u), []composedapi.Known{}
+func (f *Feature) explained(u jid.JID, inputs []Input, names clientNames) *composedapi.Explained {
+	known := []composedapi.Known{}
 	for _, i := range inputs {
 		one := composedapi.Known{Source: i.Kind, Name: i.Name, State: i.State, Note: i.Note, Since: endtime.Format(i.Since), Until: endtime.Format(i.Until)}
 		if i.Kind == Client {

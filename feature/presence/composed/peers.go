@@ -50,6 +50,9 @@ func (f *Feature) ViewOf(u, watcher jid.JID) View {
 		v.Document, v.Absence = f.document(u, inputs), f.noticeWith(u, f.Compose(inputs))
 	} else if v.Authorized && StateShown(v.Document) == Offline && f.router.May(watcher, router.SeeAbsence, u) {
 		v.Absence = f.absences.Of(u)
+		if _, own, differs := f.DutyFor(u, watcher); differs {
+			v.Absence = own
+		}
 	}
 	return v
 }

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"time"
 
+	"muster/feature/contacts/blocking/reach"
 	"muster/fsm/user"
 	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
@@ -28,7 +29,20 @@ func lookAlike(p, other composedapi.Person) bool {
 	return p == other
 }
 
-func (f *Feature) person(u jid.JID) composedapi.Person {
+// seesInvisible reports whether a caller is shown the real presence. Other roles see what a stranger sees.
+func seesInvisible(ctx context.Context) bool { return operation.CallerOf(ctx).May(operation.HelpDesk) }
+
+// inputsShown returns a local user's inputs: all, or those that invisibility leaves.
+func (f *Feature) inputsShown(u jid.JID, all bool) []Input {
+	if all {
+		return f.Inputs(u)
+	}
+
+	rows, account := reach.Visible(f.router, u, jid.JID{})
+	return f.inputsOf(u, rows, account)
+}
+
+func (f *Feature) person(u jid.JID, invisible bool) composedapi.Person {
 	if f.OnPeer(u) {
 		v := f.PeerView(u, jid.JID{})
 		now := presenceIn(v.Document)
@@ -36,7 +50,7 @@ func (f *Feature) person(u jid.JID) composedapi.Person {
 		out.Until, out.Absence, out.Deputy = timing(now, v.Absence)
 		return out
 	}
-	now := f.Of(u)
+	now := f.Compose(f.inputsShown(u, invisible))
 	out := composedapi.Person{User: u.String(), State: now.State, Shown: cmp.Or(now.Note, labels[now.State])}
 	out.Until, out.Absence, out.Deputy = timing(now, f.noticeWith(u, now))
 	if now.By != nil && !now.By.Since.IsZero() {
@@ -71,12 +85,12 @@ func (f *Feature) list(ctx context.Context, in *composedapi.People) (*composedap
 		all, err := f.named(in.Users)
 		f.Await(ctx, jid.JID{}, all...)
 		for _, u := range all {
-			out.People = append(out.People, f.person(u))
+			out.People = append(out.People, f.person(u, seesInvisible(ctx)))
 		}
 		return out, err
 	}
 	limit := cmp.Or(in.Limit, defaultPeople)
-	f.present(in.After, func(p composedapi.Person) bool {
+	f.present(in.After, seesInvisible(ctx), func(p composedapi.Person) bool {
 		if out.More = len(out.People) == limit; out.More {
 			return false
 		}
@@ -87,13 +101,13 @@ func (f *Feature) list(ctx context.Context, in *composedapi.People) (*composedap
 }
 
 // present calls fn for all who are not offline, in order of address behind one, until it returns false.
-func (f *Feature) present(after string, fn func(composedapi.Person) bool) {
+func (f *Feature) present(after string, invisible bool, fn func(composedapi.Person) bool) {
 	user.ScanListingsWithDuties(f.router.State(), after, func(one user.Listing) bool {
 		u, err := jid.Parse(one.Name)
 		if err != nil || one.Name == after || !f.router.PresenceStore().Online(u) && !f.router.Soft().Online(u) {
 			return true
 		}
-		p := f.person(u)
+		p := f.person(u, invisible)
 		return p.State == Offline || fn(p)
 	})
 }
@@ -104,18 +118,20 @@ type reader struct {
 	only map[jid.JID]bool // nil: everybody
 	wake chan struct{}    // there is something new
 
+	seesInvisible bool
+
 	mu    sync.Mutex
 	due   map[jid.JID]bool
 	told  map[jid.JID]composedapi.Person // what it knows; who is offline is not in it, unless named
 	begun bool                           // it has been told what there was at first
 }
 
-func (f *Feature) followPeople(_ context.Context, in *composedapi.People) (operation.Follower, error) {
+func (f *Feature) followPeople(ctx context.Context, in *composedapi.People) (operation.Follower, error) {
 	all, err := f.named(in.Users)
 	if err != nil {
 		return nil, err
 	}
-	r := &reader{f: f, wake: make(chan struct{}, 1), due: map[jid.JID]bool{}, told: map[jid.JID]composedapi.Person{}}
+	r := &reader{f: f, seesInvisible: seesInvisible(ctx), wake: make(chan struct{}, 1), due: map[jid.JID]bool{}, told: map[jid.JID]composedapi.Person{}}
 	for _, u := range all {
 		if r.only == nil {
 			r.only = map[jid.JID]bool{}
@@ -126,7 +142,7 @@ func (f *Feature) followPeople(_ context.Context, in *composedapi.People) (opera
 		return nil, fault.New(fault.Overloaded, "presence.list", "", "this node has too many presence event streams: use another node")
 	}
 	if r.only == nil { // who changes from now on is told of, whether it is seen here or not
-		f.present("", func(p composedapi.Person) bool {
+		f.present("", r.seesInvisible, func(p composedapi.Person) bool {
 			if u, err := jid.Parse(p.User); err == nil {
 				r.changed(u)
 			}
@@ -186,7 +202,7 @@ func (r *reader) Next(ctx context.Context, most time.Duration) ([]any, error) {
 		r.mu.Unlock()
 		var news []any
 		for _, u := range sorted(due) {
-			now := r.f.person(u)
+			now := r.f.person(u, r.seesInvisible)
 			r.mu.Lock()
 			had, known := r.told[u]
 			same := known && lookAlike(had, now) || !known && r.only == nil && now.State == Offline

@@ -33,7 +33,7 @@ func (f *Feature) trace(ctx context.Context, in *composedapi.Pair) (*composedapi
 	}
 
 	t := tracer{f, contact, f.clientNames(ctx, watcher, contact), operation.CallerOf(ctx).May(operation.Compliance)}
-	actual := f.explained(contact, t.names)
+	actual := f.explained(contact, f.Inputs(contact), t.names)
 	out := &composedapi.Traced{Watcher: watcher.String(), Contact: actual.User, Composed: actual.State, Direct: Offline, Inputs: actual.Inputs}
 	if v := f.ViewOf(contact, watcher); v.Authorized && !f.Ignores(watcher, contact) {
 		out.Direct = StateShown(v.Document)

@@ -36,6 +36,9 @@ func (f *Feature) Concealed(u, watcher jid.JID) *pidf.Document {
 		return f.PeerView(u, watcher).Document
 	}
 	rows, account := reach.Visible(f.router, u, watcher)
+	if in, differs := f.ownDutyInput(u, watcher); account && differs {
+		return f.document(u, []Input{in})
+	}
 	if account {
 		return nil
 	}
@@ -70,7 +73,7 @@ func (f *Feature) rulesChanged(c fsm.Change) {
 }
 
 func (f *Feature) lookIfWatched(u jid.JID) {
-	if f.router.Soft().Online(u) || f.isWanted(u) {
+	if f.router.Soft().Online(u) || f.isWanted(u) || len(f.readers.of(u)) > 0 {
 		f.look(u)
 	}
 }

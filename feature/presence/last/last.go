@@ -12,6 +12,7 @@ import (
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
 	"muster/feature/contacts/roster/state"
+	"muster/fsm/user"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -55,6 +56,8 @@ func seen(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.NotAllowed, "a last activity request must be an IQ of type get")))
 	case !c.Own() && !item.Sub.HasFrom():
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, "subscribe to the user's presence first")))
+	case user.IsDuty(c.State(), c.User().String()): // its activity is its holder's
+		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
 	case len(visible) > 0:
 		c.Reply(iq.Result(render(0, "")))
 	case known && rules.Check(c.Router(), 0, iq.From, blocking.PresenceOut) == router.NoBarrier:

@@ -24,6 +24,9 @@ var (
 	errTooManyHolders = fault.Declare("duty.too-many-holders", fault.TooLarge, "a duty is limited to %s holders at once; one of them must go off duty first")
 )
 
+// Unnamed stands for the name of a holder whom a user may not see. The duty must not look vacant.
+const Unnamed = "a colleague"
+
 // Holder is a user on duty.
 type Holder struct {
 	JID   jid.JID
