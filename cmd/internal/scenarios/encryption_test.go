@@ -78,7 +78,7 @@ func TestRecordingRefusesEncryption(t *testing.T) {
 			"to='example.com'><addresses xmlns='http://jabber.org/protocol/address'><address type='to' jid='bob@example.com'/></addresses>",
 		} {
 			alice.send("<message type='chat' " + m + omemoContent + "</message>")
-			wantIn(t, xmlOfAll(alice.take()), e2ee.RefusalText)
+			wantIn(t, xmlOfAll(alice.take()), "<policy-violation", "<body>"+e2ee.RefusalText)
 			wantSaid(t, partner)
 		}
 		chatTo(alice, "bob@example.com", "?OTRv3? is readable")

@@ -16,7 +16,7 @@ var allowed = config.Bool("compliance.allow_encryption", false, config.Cluster,
 	"Allow end-to-end encrypted messages (OMEMO, OpenPGP, OTR) while compliance.enabled is on. They are recorded as ciphertext, which searches cannot read. false: they are rejected, and users' public keys are not served.")
 
 // RefusalText is the error text for an encrypted message.
-const RefusalText = "your message was not delivered: messages are recorded for compliance, so end-to-end encryption is not allowed; turn off encryption (OMEMO, OpenPGP or OTR) for this chat and send it again"
+const RefusalText = "your message was not delivered: messages are recorded for compliance, so end-to-end encryption is not allowed; turn off encryption (OMEMO, OpenPGP or OTR) in your app and send it again"
 
 // Refused reports whether the cluster refuses encryption. A legal hold does not count, because a refusal would reveal
 // it. Nothing is refused at a cluster version at which an administrator cannot allow it yet.
@@ -31,6 +31,7 @@ func Setup(reg *router.Registry) {
 		if p.IsError() || !r.Live().Bool(state.Enabled) || Of(p) == Plain || !Refused(r) { // a bounce may quote the message
 			return nil
 		}
+		explain(r, p)
 		return stanza.NewError(stanza.PolicyViolation, RefusalText)
 	})
 	reg.Pipeline.SenderPolicy.Add(func(_ *router.Ctx, p *stanza.Packet) *stanza.Error {
@@ -45,6 +46,15 @@ func Setup(reg *router.Registry) {
 		}
 		return router.Pass
 	})
+}
+
+// explain sends a local client the reason as a chat message from the server. Apps such as Dino hide an error's text.
+func explain(r *router.Router, p *stanza.Packet) {
+	if p.From.IsBare() || !r.IsLocal(p.From) || Of(p) != Encrypted {
+		return
+	}
+	notice := stanza.NewBuilder("").TextElement("body", "", RefusalText).Leaf("no-store", stanza.NSHints).Bytes()
+	r.RoutePacket(stanza.WithInner(stanza.KindMessage, stanza.TypeChat, "", jid.JID{Domain: p.From.Domain}, p.From, notice))
 }
 
 // namesKeys reports whether a request or notification is about the keys of a remote owner, while those are refused.
