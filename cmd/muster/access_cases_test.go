@@ -304,9 +304,10 @@ func (r *accessRig) accessCases() map[string][]accessCase {
 		"compliance.rules":    {{web: "GET compliance/retention", prepare: first("compliance.retain", rule), shows: "2557d"}},
 		"compliance.search":   {{in: recorded, web: "GET compliance?text=record", shows: "on the record"}},
 
-		"retention.cancel":  {{in: object{"name": "archive.max_age"}, web: "POST compliance/retention/cancel?limit=archive.max_age", fails: "no deletion with this name is pending"}},
-		"retention.pending": {{shows: "hold:case", prepare: both(first("compliance.hold", hold), first("compliance.release", release))}},
-		"retention.preview": {{in: object{"name": "archive.max_age", "value": "default"}, shows: "deletes no existing data"}},
+		"retention.erase-ownerless": {{noop: true}},
+		"retention.cancel":          {{in: object{"name": "archive.max_age"}, web: "POST compliance/retention/cancel?limit=archive.max_age", fails: "no deletion with this name is pending"}},
+		"retention.pending":         {{shows: "hold:case", prepare: both(first("compliance.hold", hold), first("compliance.release", release))}},
+		"retention.preview":         {{in: object{"name": "archive.max_age", "value": "default"}, shows: "deletes no existing data"}},
 
 		"tls.refresh": {{noop: true, shows: "No CRL is configured"}},
 		"tls.status":  {{shows: "The TLS profile is compatible"}},

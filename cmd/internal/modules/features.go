@@ -90,6 +90,7 @@ import (
 	"muster/feature/presence/pws"
 	"muster/feature/presence/temporary"
 	"muster/feature/records/capture"
+	"muster/feature/records/ownerless"
 	"muster/feature/telephony/callcontrol"
 	"muster/feature/telephony/calls"
 	"muster/feature/telephony/cucm"
@@ -181,7 +182,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	onCall := duties.New(groups, messages)
 	rosters.UseImportPeers(relayed)
 	conversations := inbox.New(groups)
-	active := activity.New()
+	active, auditLog := activity.New(), audit.New()
 	index := aliases.New(relayed)
 	all := []router.Feature{
 		walls.New(peers), // before the features that read the walls in Setup
@@ -240,7 +241,8 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 		announcements.New(),
 		records,
 		waiting,
-		audit.New(),
+		auditLog,
+		ownerless.New(groups, auditLog, uploads),
 		siem.New(),
 		acme.New(),
 		notifier,

@@ -75,6 +75,8 @@ var deletionPaths = []struct {
 			w.run("room.destroy", map[string]any{"room": room.String()})
 		}
 	}},
+	{name: "erasing the askers of a duty", deletes: []string{plainConversation}, run: eraseAskers},
+	{name: "erasing the messages of all files", deletes: []string{plainFile}, run: eraseFileMessages},
 	{name: "deleting all files", deletes: []string{plainFile}, run: func(w *deletionWorld) {
 		for _, kind := range fileKinds {
 			err := w.call("file.delete", map[string]any{"files": []string{keyOf(kind)}}, nil)

@@ -188,6 +188,7 @@ var samples = []sequence{
 		{"compliance.hold", `{"name":"case","group":"dept-all"}`, "on everybody"},
 		{"compliance.release", `{"name":"case","reason":"settled"}`, ""},
 		{"retention.cancel", `{"name":"hold:case"}`, ""},
+		{"retention.erase-ownerless", `{}`, ""},
 	},
 	{
 		{"compliance.retain", `{"scope":"group","name":"dept-all","period":"forever"}`, ""},

@@ -32,12 +32,14 @@ import (
 
 	"muster/feature/filetransfer/files/state"
 	"muster/feature/records/capture"
+	"muster/feature/records/ownerless"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/outside"
 	"muster/internal/storage/blob"
+	"muster/internal/storage/fileid"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/stanza"
@@ -61,7 +63,7 @@ func checkAddress(text string) error {
 }
 
 // Path is where the HTTPS port has the files.
-const Path = "/files/"
+const Path = fileid.Path
 
 // Dir is where the files are, below the data directory.
 const Dir = "files"
@@ -176,6 +178,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.scheduleRescans(reg)
 	f.scheduleRetractions(reg)
 	f.scheduleWalledRetractions(reg)
+	f.scheduleErasedMessages(reg)
+	reg.Schedule(ownerless.Job("files/log-erasure", f.r, f, user.ErasedTable))
 	f.scheduleReplicas(reg)
 	reg.Schedule(router.Job{Name: "files-bucket", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.bucket.poked, Begin: f.bucket.beginSweeping, Step: f.sweep, OwnAlarm: true})
 	reg.Schedule(router.Job{Name: "files-copies", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.outside.poked, Begin: f.outside.beginCopying, Step: f.copyOut,

@@ -71,6 +71,7 @@ func (f *Feature) UseMesh(m Mesh) {
 	m.Handle(claimsMethod, f.answerClaims)
 	m.Handle(retractMethod, f.answerRetract)
 	m.Handle(usesMethod, f.answerUses)
+	m.Handle(linkedMethod, f.answerLinked)
 	m.BeforeRemove(f.refuseRemoval)
 }
 

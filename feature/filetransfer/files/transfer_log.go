@@ -1,7 +1,6 @@
 package files
 
 import (
-	"bytes"
 	"context"
 	"encoding/json"
 	"math/rand/v2"
@@ -37,7 +36,6 @@ const (
 	maxSeen    = 20_000          // fetches that are remembered, to recognise the parts of one
 	whoTime    = 3 * time.Second // for the nodes to say who is at an address
 	whoseQuery = "files.who"
-	idLetters  = (randomID + markID) * 8 / 5
 )
 
 // chronicle gathers what happens to files.
@@ -94,16 +92,7 @@ func (f *Feature) sent(c *router.Ctx, p *stanza.Packet) {
 		return
 	}
 	var named []string
-	for rest := p.Inner; ; {
-		i := bytes.Index(rest, []byte(Path))
-		if i < 0 {
-			return
-		}
-		rest = rest[i+len(Path):]
-		if len(rest) < idLetters {
-			return
-		}
-		id := string(rest[:idLetters])
+	for id := range fileid.Linked(p.Inner) {
 		if slices.Contains(named, id) { // clients name it in the text and beside it
 			continue
 		}

@@ -34,8 +34,8 @@ const (
 
 // usesQuery is a search of one cluster's archives, and the request of usesMethod.
 type usesQuery struct {
-	File     string    `json:"file"` // the public ID, so that a peer learns no download key
-	Owner    string    `json:"owner"`
+	File     string    `json:"file"`  // the public ID, so that a peer learns no download key
+	Owner    string    `json:"owner"` // "": any user's link counts, and not only the owner's attachments
 	Uploaded time.Time `json:"uploaded"`
 	Archives []string  `json:"archives"` // besides those of the rooms that list the owner
 
@@ -54,6 +54,14 @@ func (u *uses) addMessage(q usesQuery, to string, sent time.Time) {
 	if !slices.Contains(u.SentTo, to) {
 		u.SentTo = append(u.SentTo, to)
 	}
+}
+
+// keep is the rule for retractions and erasures: it reports whether a file that was sent to these JIDs may still be in use.
+func (u *uses) keep(sentTo []string) bool { return u.Attached || !u.First || u.misses(sentTo) }
+
+// misses reports whether no archive has shown the message to one of these JIDs.
+func (u *uses) misses(sentTo []string) bool {
+	return slices.ContainsFunc(sentTo, func(to string) bool { return !slices.Contains(u.SentTo, to) })
 }
 
 // senderOf returns the name that stored messages give a file's owner. A deleted user's files are under an alias, but the
@@ -89,8 +97,7 @@ func (f *Feature) mayBeInUse(ctx context.Context, file state.File, x retractedFi
 		}
 	}
 
-	unseen := slices.ContainsFunc(sentTo, func(to string) bool { return !slices.Contains(found.SentTo, to) })
-	return found.Attached || unseen || !found.First, nil
+	return found.keep(sentTo), nil
 }
 
 // loggedRecipients returns where a file's owner has sent its URL, and whether the transfer log goes back to the upload.
@@ -119,7 +126,7 @@ func (f *Feature) bookmarkedRooms(owner string) (all []string) {
 func (f *Feature) usesHere(ctx context.Context, q usesQuery) (found uses, err error) {
 	if isolated, _ := f.r.Isolated(); isolated || f.r.Messages() == nil {
 		return found, fault.New(fault.Unavailable, usesMethod, q.Owner,
-			"this node is partitioned or has no message store, so a retracted file stays downloadable; see muster status")
+			"this node is partitioned or has no message store, so the file of a deleted message stays downloadable; see muster status")
 	}
 
 	owner, _ := jid.Parse(q.Owner) // no room lists the zero JID
@@ -150,7 +157,7 @@ func (f *Feature) addUsesIn(ctx context.Context, r fsm.Reader, archive string, q
 	view, link := new(revision.Index).Archive(ctx, r, archive, f.isRoom(archive)), []byte(Path+q.File)
 	message.Walk(r, in, func(m *message.Message) bool {
 		if bytes.Contains(m.XML, link) {
-			has := slices.ContainsFunc(attachments(m), func(key string) bool { return fileid.Matches(key, q.File) })
+			has := q.Owner == "" || slices.ContainsFunc(attachments(m), func(key string) bool { return fileid.Matches(key, q.File) })
 			excepted := slices.ContainsFunc(q.except, func(e message.Message) bool { return e.Compare(m) == 0 })
 			found.Attached = has && !excepted && view.Apply(new(*m)) != revision.Retracted
 			found.addMessage(q, m.To, m.Time)

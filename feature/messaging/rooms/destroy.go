@@ -16,7 +16,8 @@ import (
 )
 
 // A room's row and its messages are in different logs, so they cannot be deleted atomically. The row goes first.
-// Every path that creates a room deletes leftover messages beforehand, which also covers a crash between the two steps.
+// After a crash between the two steps, state.Ended has the messages of a persistent room deleted (ownerless.go), and every
+// path that creates a room deletes leftover messages beforehand.
 
 // emptied destroys a temporary room that has no occupants, and none that may resume.
 func (r *room) emptied(c *router.Ctx) {
@@ -25,7 +26,7 @@ func (r *room) emptied(c *router.Ctx) {
 	}
 	r.destroyRow(c, func(c *router.Ctx, err error) {
 		if err == nil {
-			r.forget(c)
+			r.forget(c, true)
 		}
 	})
 }
@@ -59,8 +60,8 @@ func (r *room) written(c *router.Ctx) {
 	}
 }
 
-// forget resets the actor of a destroyed room and starts deleting the messages.
-func (r *room) forget(c *router.Ctx) {
+// forget resets the actor of a destroyed room and starts deleting the messages. Their files end too, unless keepFiles is set.
+func (r *room) forget(c *router.Ctx, keepFiles bool) {
 	r.config, r.founder, r.subject, r.locked = nil, jid.JID{}, state.Subject{}, false
 	r.lapsed = nil
 	r.invitations, r.relayed, r.dropped, r.listed, r.moved = nil, nil, nil, "", time.Time{}
@@ -73,7 +74,7 @@ func (r *room) forget(c *router.Ctx) {
 		done()
 	}
 	r.load(c)
-	r.purge(c, r.delivered+1, func(*router.Ctx, error) {}) // repeated before the name is used again
+	r.purge(c, r.delivered+1, keepFiles, func(*router.Ctx, error) {}) // repeated before the name is used again
 }
 
 // whenClean runs a request that may create the room, once no message of a predecessor is left.
@@ -92,16 +93,17 @@ func (r *room) whenClean(c *router.Ctx, run func(c *router.Ctx, err error)) {
 	}
 	r.held++
 	r.delivered = max(r.delivered, last.Number)
-	r.purge(c, message.Last(c.Messages())+1, func(c *router.Ctx, err error) {
+	keepFiles := state.EndedAt(c.State(), r.jid) == 0 // a temporary room may merely have become empty
+	r.purge(c, message.Last(c.Messages())+1, keepFiles, func(c *router.Ctx, err error) {
 		run(c, err)
 		r.release(c)
 	})
 }
 
 // purge deletes the room's messages below a number.
-func (r *room) purge(c *router.Ctx, before uint64, done func(c *router.Ctx, err error)) {
+func (r *room) purge(c *router.Ctx, before uint64, keepFiles bool, done func(c *router.Ctx, err error)) {
 	if compliance.NewGuard(c.State(), c.Messages(), time.Now()).Keeps(compliance.Item{}, compliance.Removal) == compliance.Deletable {
-		r.sweep(c, before, false, done)
+		r.sweep(c, before, keepFiles, false, done)
 		return
 	}
 	c.Async(func(ctx context.Context) error { return preserve.Archive(ctx, r.f.r, r.jid.String()) }, func(c *router.Ctx, err error) {
@@ -109,27 +111,27 @@ func (r *room) purge(c *router.Ctx, before uint64, done func(c *router.Ctx, err 
 			done(c, err)
 			return
 		}
-		r.sweep(c, before, false, done)
+		r.sweep(c, before, keepFiles, false, done)
 	})
 }
 
 // sweep deletes the messages that were sent here, and then the imported ones.
-func (r *room) sweep(c *router.Ctx, before uint64, imported bool, done func(c *router.Ctx, err error)) {
+func (r *room) sweep(c *router.Ctx, before uint64, keepFiles, imported bool, done func(c *router.Ctx, err error)) {
 	if !message.MayHaveMessages(c.Messages(), r.jid.String()) {
 		done(c, nil)
 		return
 	}
-	entry := message.PurgeEntry(r.jid.String(), before)
+	entry := message.PurgeRoomEntry(r.jid.String(), before, keepFiles)
 	if imported {
 		entry = message.PurgePastEntry(r.jid.String(), before, time.Time{})
 	}
 	c.ProposeMessage(func(c *router.Ctx, res fsm.Result) {
 		if res.Err == nil && message.More(res.Value) {
-			r.sweep(c, before, imported, done)
+			r.sweep(c, before, keepFiles, imported, done)
 			return
 		}
 		if res.Err == nil && !imported && message.HasPast(c.Messages(), r.jid.String()) {
-			r.sweep(c, before, true, done)
+			r.sweep(c, before, keepFiles, true, done)
 			return
 		}
 		done(c, res.Err)

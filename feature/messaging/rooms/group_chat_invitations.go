@@ -194,8 +194,13 @@ func (r *room) mayRemind(c *router.Ctx, who jid.JID) bool {
 }
 
 // reminder waits for an offline member, but stays out of the archive. Its reason is all that some clients show of the title.
+// One that waits names no member, because it may outlast the room and their accounts.
 func (r *room) reminder(c *router.Ctx, inviter, to jid.JID) *stanza.Packet {
-	title := r.groupChatTitle(c, to)
+	title := untitled
+	if r.f.r.PresenceStore().Online(to) {
+		title = r.groupChatTitle(c, to)
+	}
+
 	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Open("invite", "", "from", inviter.String())
 	b.TextElement("reason", "", title).Close().Close()
 	b.Leaf("x", nsConference, "jid", r.jid.String(), "reason", title).Leaf("no-permanent-store", stanza.NSHints)

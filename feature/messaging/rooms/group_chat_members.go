@@ -53,9 +53,11 @@ func (r *room) memberName(c *router.Ctx, who jid.JID, readers ...jid.JID) string
 	return cmp.Or(state.DisplayName(c.State(), who.String()), jid.Unescape(who.Local))
 }
 
+// untitled is the title of a group chat that names no member.
+const untitled = "Group chat"
+
 // groupChatTitle names the other members whom a viewer may see. It is never stored: a name makes the room an ordinary one.
 func (r *room) groupChatTitle(c *router.Ctx, viewer jid.JID) string {
-	const untitled = "Group chat"
 	a := r.access(c, viewer)
 	if !a.may(toStay) || !r.mayRead(&occupant{is: a.affiliation, role: cmp.Or(a.role, r.roleFor(a.affiliation))}, state.Member) {
 		return untitled

@@ -100,5 +100,5 @@ func (r *room) end(c *router.Ctx, e event) {
 	for session, was := range r.dropped {
 		r.revoke(c, session, was.version, e)
 	}
-	r.forget(c)
+	r.forget(c, false)
 }

@@ -1,4 +1,5 @@
-// Package audit provides the operation that lists the audit log (fsm/audit) for administrators.
+// Package audit provides the operation that lists the audit log (fsm/audit) for administrators, and the job that
+// removes the personal values of erased accounts from it.
 package audit
 
 import (
@@ -7,8 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"muster/feature/records/ownerless"
 	"muster/fsm/audit"
 	"muster/fsm/cluster"
+	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/timetext"
 	"muster/internal/operation"
@@ -29,6 +32,7 @@ func (*Feature) Name() string { return "audit" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
+	reg.Schedule(ownerless.Job("audit-erasure", f.router, f, user.ErasedTable))
 	return nil
 }
 

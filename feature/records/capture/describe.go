@@ -1,7 +1,6 @@
 package capture
 
 import (
-	"bytes"
 	"crypto/rand"
 	"fmt"
 	"slices"
@@ -19,8 +18,7 @@ const (
 	nsRetract  = "urn:xmpp:message-retract:1"
 	nsModerate = "urn:xmpp:message-moderate:1"
 
-	filePath = "/files/" // precedes the key in the URL of an uploaded file
-	maxFiles = 100       // links of one message that are indexed
+	maxFiles = 100 // links of one message that are indexed
 
 	maxThreadID = 64 // bytes
 )
@@ -105,11 +103,8 @@ func isReceipt(p *stanza.Packet) bool {
 
 // LinkedFiles returns the keys of the uploaded files whose URLs are in a payload.
 func LinkedFiles(inner []byte) (keys []string) {
-	for found := true; found && len(keys) < maxFiles; {
-		if _, inner, found = bytes.Cut(inner, []byte(filePath)); len(inner) < fileid.KeyLength {
-			break
-		}
-		if key := string(inner[:fileid.KeyLength]); strings.Trim(key, "abcdefghijklmnopqrstuvwxyz234567") == "" && !slices.Contains(keys, key) {
+	for key := range fileid.Linked(inner) {
+		if len(keys) < maxFiles && !slices.Contains(keys, key) {
 			keys = append(keys, key)
 		}
 	}

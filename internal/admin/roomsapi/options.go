@@ -8,9 +8,9 @@ package roomsapi
 //
 // An enum is stored as the position of its value, so new values go at the end.
 type Options[Switch, Number any] struct {
-	Name string `json:"name" label:"Name" help:"Display name of the room." form:"muc#roomconfig_roomname" stored:"name"`
+	Name string `json:"name" label:"Name" audited:"" help:"Display name of the room." form:"muc#roomconfig_roomname" stored:"name"`
 
-	Description string `json:"description" label:"Description" multiline:"" help:"Description of the room." form:"muc#roomconfig_roomdesc" stored:"description"`
+	Description string `json:"description" label:"Description" multiline:"" audited:"" help:"Description of the room." form:"muc#roomconfig_roomdesc" stored:"description"`
 
 	Persistent Switch `json:"persistent" label:"Persistent room" help:"Keep the room when its last occupant leaves." form:"muc#roomconfig_persistentroom" stored:"persistent"`
 

@@ -168,6 +168,10 @@ func removePast(tx *fsm.Tx, body *messagepb.PastRemove) error {
 		if fsm.Load(tx, PastMessages, full, &m) {
 			tx.Delete(PastMessages, full)
 			noteRemoved(tx, r.at.at)
+			if body.Owner != "" {
+				erased := pastMessage(r.owner, r.at, fsm.Encode(&m))
+				noteErasedLinks(tx, erased.From, erased.To, int64(r.at.at), m.Xml)
+			}
 			tx.Delete(pastWith, append(fsm.Prefix(r.owner, m.Other), key...))
 			tx.Delete(pastIDs, fsm.Key(r.owner, m.Id))
 		}

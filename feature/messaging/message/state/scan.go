@@ -14,6 +14,9 @@ type Place struct {
 	number   uint64
 }
 
+// PlaceAt returns the beginning of a scan that omits the messages below a number, except the imported ones.
+func PlaceAt(number uint64) Place { return Place{number: number} }
+
 // EachStored calls fn for all messages on this node from a place on, the imported ones first, until it returns false.
 // It returns the place behind the last call, and whether fn ended the scan.
 func EachStored(r fsm.Reader, from Place, fn func(*Message) bool) (next Place, stopped bool) {

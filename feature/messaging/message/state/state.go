@@ -58,7 +58,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/messaging/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Queues, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten, transfersTo},
+		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Queues, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten, transfersTo, ErasedLinks},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: fsm.Handle(put), log.MessageAck: fsm.Handle(taken), log.SessionDelete: fsm.Handle(forget),
 			log.MessageTrim: fsm.Handle(trim), log.MessageEndHold: fsm.Handle(endHold), log.MessagePurge: fsm.Handle(purge), log.MessageRename: fsm.Handle(rename), log.MessageMove: fsm.Handle(move),
 			log.SessionPut: fsm.Handle(putSession), log.SessionClaim: claim, log.MessageFence: fsm.Handle(applyFence),
@@ -209,6 +209,11 @@ func TrimDeliveredEntry(numbers []uint64) *log.Entry {
 // from archive and offline queue. The result is 1 byte: whether there are more.
 func PurgeEntry(owner string, before uint64) *log.Entry {
 	return log.New(log.MessagePurge, &messagepb.Purge{Owner: owner, Before: before, Most: MaxSweep})
+}
+
+// PurgeRoomEntry is PurgeEntry for a room. With keepFiles, it adds nothing to ErasedLinks.
+func PurgeRoomEntry(room string, before uint64, keepFiles bool) *log.Entry {
+	return log.New(log.MessagePurge, &messagepb.Purge{Owner: room, Before: before, Most: MaxSweep, KeepFiles: keepFiles})
 }
 
 // PurgeAccountEntry is PurgeEntry with the options of a tombstone, KeepQueue and Final.

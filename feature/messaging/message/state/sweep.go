@@ -7,10 +7,15 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
+	"muster/log"
 )
 
 // trim removes the oldest messages from all archives and offline queues.
 func trim(tx *fsm.Tx, body *messagepb.Trim) error {
+	if tx.Version() >= log.OwnedContent && len(body.ForgetLinks) > 0 {
+		forgetLinks(tx, body.ForgetLinks)
+		return nil
+	}
 	if tx.Version() >= compliance.GuardSince && len(body.Delivered) > 0 {
 		trimDelivered(tx, body.Delivered[:min(len(body.Delivered), MaxSweep)])
 		return nil
@@ -54,6 +59,7 @@ func trimDelivered(tx *fsm.Tx, numbers []uint64) {
 		var row messagepb.MessageRow
 		if n < limit && fsm.Load(tx, Messages, numberKey(n), &row) && !slices.Contains(queueOf(tx, row.To).numbers, n) {
 			unarchive(tx, n, &row)
+			noteErasedLinks(tx, row.From, "", row.Time, row.Xml)
 		}
 	}
 }
@@ -89,7 +95,7 @@ func purge(tx *fsm.Tx, body *messagepb.Purge) error {
 		return false
 	})
 	for _, n := range refs {
-		leave(tx, body.Owner, n)
+		leave(tx, body.Owner, n, body.KeepFiles)
 	}
 	if !more {
 		journal(tx, &messagepb.EditRow{Owner: body.Owner, Before: body.Before, Final: body.Final && tx.Version() >= user.SinceAccountIDs})
@@ -99,7 +105,7 @@ func purge(tx *fsm.Tx, body *messagepb.Purge) error {
 }
 
 // leave takes a message out of an owner's archive.
-func leave(tx *fsm.Tx, owner string, n uint64) {
+func leave(tx *fsm.Tx, owner string, n uint64, keepFiles bool) {
 	var row messagepb.MessageRow
 	if !fsm.Load(tx, Messages, numberKey(n), &row) {
 		return
@@ -114,6 +120,9 @@ func leave(tx *fsm.Tx, owner string, n uint64) {
 	}
 	in := queueOf(tx, row.To)
 	waits, archived := slices.Contains(in.numbers, n), row.KeepSent || row.KeepReceived
+	if !archived && !keepFiles {
+		noteErasedLinks(tx, row.From, row.To, row.Time, row.Xml)
+	}
 	if !waits && !archived {
 		discard(tx, n, &row)
 		return

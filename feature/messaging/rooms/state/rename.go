@@ -54,13 +54,17 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 // deletePeerUser also deletes the hats of a peer cluster's user, who has no generation that would tell the JID's holders apart.
 func deletePeerUser(tx *fsm.Tx, name string) error {
 	if tx.Version() >= user.SinceHandover {
-		for _, key := range hatWearers.Rows(tx, name) {
-			var row roomspb.RoomRow
-			fsm.Load(tx, Rooms, key, &row)
-			row.Config.Hats = slices.DeleteFunc(row.Config.Hats, func(h *roomspb.Hat) bool { return h.Jid == name })
-			row.Revision = tx.Index()
-			tx.Save(Rooms, key, &row)
-		}
+		deleteHats(tx, name, func(*Hat) bool { return true })
 	}
 	return deleteUser(tx, name)
+}
+
+func deleteHats(tx *fsm.Tx, wearer string, selected func(*Hat) bool) {
+	for _, key := range hatWearers.Rows(tx, wearer) {
+		var row roomspb.RoomRow
+		fsm.Load(tx, Rooms, key, &row)
+		row.Config.Hats = slices.DeleteFunc(row.Config.Hats, func(h *Hat) bool { return h.Jid == wearer && selected(h) })
+		row.Revision = tx.Index()
+		tx.Save(Rooms, key, &row)
+	}
 }

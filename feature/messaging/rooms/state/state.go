@@ -4,7 +4,7 @@
 // occupants.
 //
 // Invariants: a room never loses its last owner unless that account is deleted or the room belongs to a group;
-// counters equal the number of rows; a destroyed room leaves no data, and a deleted user no affiliation.
+// counters equal the number of rows; a destroyed room leaves no data once its messages are erased, and a deleted user no affiliation.
 package state
 
 import (
@@ -57,8 +57,9 @@ const persistentCount = "persistent"
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/rooms/state",
-		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup, groupChats.users, groupChats.keys, inviters.users, inviters.keys, conversations},
+		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup, groupChats.users, groupChats.keys, inviters.users, inviters.keys, conversations, Ended},
 		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: fsm.Handle(set), log.RoomDestroy: fsm.Handle(destroy), log.DutyAsk: fsm.Handle(ask), log.DutyDone: fsm.Handle(done)},
+		UserDeleting:   eraseUser,
 		UserDeleted:    deleteUser,
 		UserRenamed:    renameUser,
 		UserRetained:   retainUser,
@@ -422,6 +423,11 @@ func forgetOne(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affilia
 }
 
 func destroy(tx *fsm.Tx, body *roomspb.Destroy) error {
+	if body.Erased != 0 && tx.Version() >= log.OwnedContent {
+		confirmErased(tx, body)
+		return nil
+	}
+
 	var row roomspb.RoomRow
 	if !fsm.Load(tx, Rooms, []byte(body.Room), &row) {
 		return fault.New(fault.NotFound, "room.destroy", body.Room, "there is no such room")
@@ -434,6 +440,9 @@ func destroy(tx *fsm.Tx, body *roomspb.Destroy) error {
 	}
 	tx.Delete(Rooms, []byte(body.Room))
 	bots.TargetDeleted(tx, body.Room)
+	if row.Config.GetPersistent() {
+		markEnded(tx, body.Room)
+	}
 	if forgetConversation(tx, body.Room) {
 		return nil
 	}

@@ -62,6 +62,7 @@ func TestRoom(t *testing.T) {
 	r.Must(state.SetEntry(state.Change{Room: lobby, People: append(people(state.None, alice), people(state.Owner, bob)...)}))
 	r.Must(state.DestroyEntry(lobby))
 	r.Refused(state.DestroyEntry(lobby), fault.NotFound)
+	r.Must(state.ErasedEntry(lobby, state.EndedAt(r.M, lobby)))
 	nothingLeft(t, r)
 	r.Verify()
 }

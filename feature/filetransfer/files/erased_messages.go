@@ -1,0 +1,240 @@
+package files
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"time"
+
+	"muster/feature/filetransfer/files/state"
+	message "muster/feature/messaging/message/state"
+	"muster/fsm"
+	"muster/fsm/user"
+	"muster/internal/fault"
+	"muster/internal/storage/fileid"
+	"muster/router"
+	"muster/router/jobs"
+)
+
+// A file ends when the last message that has it is erased. The rule is that of a retraction (uses.go), but anybody's link
+// counts. No index leads from a file to its messages, so one scan of the messages since the upload serves all waiting files.
+
+const (
+	linkedMethod = "files.linked" // which of these files may a message of the called cluster have?
+
+	scanStep     = 10_000           // messages between two checks for cancellation
+	peerScanTime = 15 * time.Minute // for the peer clusters to answer linkedMethod
+)
+
+// uploadTimes has the upload time of files by their public ID. It is the request of linkedMethod.
+type uploadTimes map[string]time.Time
+
+func (f *Feature) scheduleErasedMessages(reg *router.Registry) {
+	wake := jobs.NewSignal()
+	reg.Watch(message.ErasedLinks, func(fsm.Change) { wake.Send() })
+
+	var examined map[string]uint64 // download key → ErasedLink.Erased when the file was found in use
+	reg.Schedule(router.Job{Name: "files/erased-messages", Every: time.Hour, MaxRetry: time.Hour, Paced: true, AfterRestore: true, Wake: wake,
+		Begin: func() func() {
+			examined = map[string]uint64{}
+			return nil
+		},
+		Step: func(ctx context.Context) (bool, error) { return false, f.endUnused(ctx, examined) }})
+}
+
+// endUnused withdraws the files whose last message is erased. expire deletes them unless a record or a legal hold needs them.
+func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64) error {
+	if f.r.Messages() == nil {
+		return nil
+	}
+
+	links, changed := message.ErasedLinksByFile(f.r.Messages()), map[string]uint64{}
+	var gone []string
+	for id, all := range links {
+		latest := uint64(0)
+		for _, link := range all {
+			latest = max(latest, link.Erased)
+		}
+
+		if file, exists := state.Get(f.r.State(), id); !exists || file.Orphan {
+			gone = append(gone, id)
+			delete(examined, id)
+		} else if examined[id] != latest {
+			changed[id] = latest
+		}
+	}
+
+	unused, err := f.unused(ctx, slices.Sorted(maps.Keys(changed)), links)
+	if err != nil {
+		return err
+	}
+	ending := f.newDeletion()
+	ending.withdraw = unused
+	if err := ending.commit(ctx); err != nil {
+		return err
+	}
+	maps.Copy(examined, changed)
+
+	slices.Sort(gone)
+	for some := range slices.Chunk(append(gone, unused...), message.MaxSweep) {
+		if _, err := f.r.MessageLog().Propose(ctx, message.ForgetLinksEntry(some)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// unused returns those of the files that no message has, or may have, in this cluster or a peer.
+func (f *Feature) unused(ctx context.Context, ids []string, links map[string][]message.ErasedLink) ([]string, error) {
+	if len(ids) == 0 {
+		return nil, nil
+	}
+
+	logged := map[string][]string{} // recipients by download key
+	state.Trail(f.r.State(), func(e state.Event) bool {
+		if e.What == state.Sent && links[e.File] != nil {
+			logged[e.File] = append(logged[e.File], e.To)
+		}
+		return true
+	})
+
+	files, keys := uploadTimes{}, map[string]string{}
+	for _, id := range ids {
+		file, _ := state.Get(f.r.State(), id)
+		if slices.ContainsFunc(links[id], func(link message.ErasedLink) bool { return f.isFromOwner(file, link) }) {
+			files[fileid.Public(id)], keys[fileid.Public(id)] = file.Time, id
+		}
+	}
+
+	stored, err := f.usesAnywhere(ctx, files)
+	if err != nil {
+		return nil, err
+	}
+	for public, found := range stored {
+		id := keys[public]
+		sentTo := logged[id]
+		for _, link := range links[id] {
+			found.First = found.First || link.Sent.Before(files[public].Add(firstMessage))
+			if link.To != "" && !f.isRoom(link.To) {
+				sentTo = append(sentTo, link.From, link.To)
+			}
+		}
+
+		// A party that still exists has its copy, although no archive here shows it.
+		if found.keep(slices.DeleteFunc(sentTo, f.hasNoCopy)) {
+			delete(files, public)
+		}
+	}
+
+	if err := f.dropLinkedOnPeers(ctx, files); err != nil {
+		return nil, err
+	}
+	return slices.DeleteFunc(ids, func(id string) bool { return files[fileid.Public(id)].IsZero() }), nil
+}
+
+// isFromOwner reports whether the uploader has sent an erased message. Whoever else knows a URL cannot end its file.
+func (f *Feature) isFromOwner(file state.File, link message.ErasedLink) bool {
+	return link.From == f.senderOf(file) || user.Follow(f.r.State(), link.From, uint64(link.Sent.UnixNano())) == file.Owner
+}
+
+// hasNoCopy reports whether a party has no messages outside this cluster's archives: a room or an erased account.
+func (f *Feature) hasNoCopy(party string) bool {
+	_, erased := user.Erased(f.r.State(), party, time.Now())
+	return erased || f.isRoom(party)
+}
+
+// usesAnywhere searches all messages of this cluster for links to files. A file that is older than a message which only
+// PostgreSQL has counts as attached.
+func (f *Feature) usesAnywhere(ctx context.Context, files uploadTimes) (map[string]uses, error) {
+	offloaded := func(uploaded time.Time) bool {
+		moved, _ := message.Moved(f.r.Messages())
+		return moved.Number > 0 && moved.Time.After(uploaded.Add(-uploadSkew))
+	}
+	var since time.Time // zero: no file needs the scan
+	for _, uploaded := range files {
+		earliest := since.IsZero() || uploaded.Before(since)
+		if earliest && !offloaded(uploaded) {
+			since = uploaded
+		}
+	}
+
+	parties := map[string][][2]string{} // of the messages that link to a file
+	from := message.PlaceAt(message.FirstSince(f.r.Messages(), since.Add(-uploadSkew)))
+	for more := !since.IsZero(); more && ctx.Err() == nil; {
+		scanned := 0
+		from, more = message.EachStored(f.r.Messages(), from, func(m *message.Message) bool {
+			for key := range fileid.Linked(m.XML) {
+				if id := fileid.Public(key); !files[id].IsZero() {
+					parties[id] = append(parties[id], [2]string{m.From, m.To})
+				}
+			}
+			scanned++
+			return scanned < scanStep
+		})
+	}
+
+	all := map[string]uses{}
+	for id, uploaded := range files {
+		if offloaded(uploaded) { // also during the scan
+			all[id] = uses{Attached: true}
+			continue
+		}
+
+		q := usesQuery{File: id, Uploaded: uploaded}
+		var sentTo []string
+		for _, p := range parties[id] {
+			q.Archives, sentTo = append(q.Archives, p[:]...), append(sentTo, p[1])
+		}
+		found, err := f.usesHere(ctx, q)
+		if err != nil {
+			return nil, err
+		}
+		found.Attached = found.Attached || found.misses(sentTo) // only an offline queue has that message
+		all[id] = found
+	}
+	return all, ctx.Err()
+}
+
+// dropLinkedOnPeers removes the files that a peer cluster's message may have. It fails unless every peer answers.
+func (f *Feature) dropLinkedOnPeers(ctx context.Context, files uploadTimes) error {
+	if f.mesh == nil || len(files) == 0 {
+		return nil
+	}
+
+	ctx, cancel := context.WithTimeout(ctx, peerScanTime)
+	defer cancel()
+
+	request, _ := json.Marshal(files) // texts and times
+	understood := true
+	unreachable := f.mesh.QueryAll(ctx, linkedMethod, request, func(_ string, answer []byte) bool {
+		var there map[string]uses
+		understood = json.Unmarshal(answer, &there) == nil && understood
+		maps.DeleteFunc(files, func(id string, _ time.Time) bool { return there[id].Attached })
+		return true
+	})
+	if len(unreachable) > 0 || !understood {
+		return fault.New(fault.Unavailable, linkedMethod, "",
+			"a peer cluster does not answer or runs release 2.0, so the files of erased messages stay downloadable; see muster status peer")
+	}
+	return nil
+}
+
+func (f *Feature) answerLinked(ctx context.Context, _ string, request []byte) ([]byte, error) {
+	var files uploadTimes
+	if err := json.Unmarshal(request, &files); err != nil {
+		return nil, err
+	}
+	if f.r.Messages() == nil {
+		return nil, fault.New(fault.Unavailable, linkedMethod, "", "this node has no message store")
+	}
+
+	all, err := f.usesAnywhere(ctx, files)
+	if err != nil {
+		return nil, err
+	}
+	for id, found := range all {
+		all[id] = uses{Attached: found.Attached} // without this cluster's JIDs
+	}
+	return json.Marshal(all)
+}

@@ -1,0 +1,59 @@
+package files
+
+import (
+	"context"
+	"slices"
+	"time"
+
+	"muster/feature/filetransfer/files/state"
+	"muster/feature/records/ownerless"
+	"muster/fsm/user"
+)
+
+// Ownerless implements ownerless.Source. It finds the entries of the transfer log that have an erased account's IP
+// address, or the name and recipient of such an account's file that no longer downloads.
+func (f *Feature) Ownerless(earlier bool) (ownerless.Content, error) {
+	r := f.r.State()
+	finds := ownerless.Accounts(r, earlier)
+
+	wasLeft := map[string]bool{} // by JID; it spares most events the search for their accounts
+	var cleared []state.Event
+	state.Trail(r, func(e state.Event) bool {
+		isErased := func(name string) bool {
+			if _, known := wasLeft[name]; !known {
+				wasLeft[name] = user.IsAlias(name) || !user.LastLeft(r, name, time.Time{}).IsZero()
+			}
+			if !wasLeft[name] {
+				return false
+			}
+
+			alias, erased := user.Erased(r, name, e.Time)
+			return erased && finds(alias)
+		}
+
+		before := e
+		if e.From != "" && isErased(e.Who) {
+			e.From = ""
+		}
+		if e.Name != "" && isErased(e.Owner) {
+			if file, exists := state.Get(r, e.File); !exists || file.Orphan {
+				e.Name, e.To = "", ""
+			}
+		}
+
+		if e != before {
+			cleared = append(cleared, e)
+		}
+		return true
+	})
+
+	erase := func(ctx context.Context) error {
+		for some := range slices.Chunk(cleared, state.MaxEvents) {
+			if err := f.r.Propose(ctx, state.TrailEntry(some...)); err != nil { // it replaces the events
+				return err
+			}
+		}
+		return nil
+	}
+	return ownerless.Content{Count: len(cleared), Erase: erase}, nil
+}
