@@ -18,7 +18,9 @@ func (f *Feature) refuseContent(c *router.Ctx, a *sender, at arrival) bool {
 		return false
 	}
 	a.arriving, a.busy = a.arriving[1:], a.busy+1
-	c.Reply(at.p.ErrorReply(rejection))
+	if at.p.Type != stanza.TypeGroupchat || at.p.To.IsBare() { // a remote room removes an occupant who bounces
+		c.Reply(at.p.ErrorReply(rejection))
+	}
 	f.settled(c, a, at, nil)
 	return true
 }
