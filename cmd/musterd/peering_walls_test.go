@@ -86,6 +86,28 @@ func TestWallsApplyAcrossTheMesh(t *testing.T) {
 	})
 }
 
+func TestMessageStaysOnItsSideAcrossTheMesh(t *testing.T) {
+	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
+		a, b, c := meshOfThree(m, 1, 1)
+		buildWall(a, "bob@sim.test", "carol@sim.test")
+		awaitWall("bob", "carol", true, a, b, c)
+		author := router.Author{JID: nodetest.User("bob"), Account: "bob@sim.test", Written: time.Now()}
+
+		time.Sleep(time.Minute)
+		a.MustDo("wall.remove-members", walls.Membership{Group: "x", Users: []string{"bob@sim.test"}}, nil)
+		awaitWall("bob", "carol", false, a, b, c)
+		later := author
+		later.Written = time.Now().Add(time.Minute)
+
+		for _, one := range []*nodetest.Cluster{a, b, c} {
+			r, carol := one.Ready()[0].Node().Router(), nodetest.User("carol")
+			if r.MayRead(carol, author) || !r.MayRead(carol, later) {
+				t.Errorf("on %s, carol reads the earlier message: %v, the later one: %v", one.Name(), r.MayRead(carol, author), r.MayRead(carol, later))
+			}
+		}
+	})
+}
+
 func TestMeshWallsOfGroupsAndDomains(t *testing.T) {
 	inMesh(t, func(t *testing.T, m *nodetest.Mesh) {
 		a, b, c := meshOfThree(m, 1, 1)

@@ -227,17 +227,43 @@ func (w *world) readable(reader *account, t *token, room string) bool {
 			return slices.ContainsFunc(aKind.values, func(kind string) bool { return f.has(fact{kind: wallFact, name: kind}) })
 		}
 		return f.walled(reader, t.from)
-	}) && !w.authorInDoubt(t)
+	}) && !w.authorInDoubt(t) && !w.mayBeOnSide(t, reader, true)
+}
+
+// wallTolerance is how long before or after a message a change of its author still counts for it (walls.md).
+const wallTolerance = 10*time.Second + clientTimeout
+
+// mayBeOnSide reports whether a room message may belong to a reader's present side of a wall, or to the opposite one.
+// Its author's groups count from the time of writing on.
+func (w *world) mayBeOnSide(t *token, reader *account, opposite bool) bool {
+	first := t.first
+	for first > 0 && t.sent.Sub(w.versions[first].confirmed) < wallTolerance {
+		first--
+	}
+
+	now, sides := w.facts(), map[string]string{"g1": "g1", "g2": "g2"}
+	if opposite {
+		sides = map[string]string{"g1": "g2", "g2": "g1"}
+	}
+	for _, kind := range aKind.values {
+		for own, authors := range sides { // order: any
+			wasThere := func(then facts) bool { return then.has(t.from.named(groupFact, party(kind, authors))) }
+			walled := now.has(fact{kind: wallFact, name: kind}) && now.has(reader.named(groupFact, party(kind, own)))
+			if walled && reader != t.from && w.versions[first:].any(wasThere) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // authorInDoubt reports whether a room message's JID had another holder within the clock tolerance of ethical walls (walls.md).
 func (w *world) authorInDoubt(t *token) bool {
-	const tolerance = 10*time.Second + clientTimeout
 	name, _, _ := strings.Cut(t.session.jid, "@") // the first version of its window can precede a rename
 	for i, v := range w.versions[:len(w.versions)-1] {
 		next := w.versions[i+1]
 		changed := slices.ContainsFunc(w.accounts, func(a *account) bool { return a != t.from && (v.name(a) == name) != (next.name(a) == name) })
-		if changed && next.confirmed.Sub(t.sent).Abs() < tolerance {
+		if changed && next.confirmed.Sub(t.sent).Abs() < wallTolerance {
 			return true
 		}
 	}
@@ -260,7 +286,7 @@ func (w *world) checkRoomArchive(report reporter, d *device, room string) {
 		return // only those who may join can read the archive (rooms.md)
 	}
 	for _, t := range w.readArchive(report, d, room+roomDomain, func(t *token) bool { return w.readable(d.account, t, room) }) {
-		if f.walled(d.account, t.from) {
+		if f.walled(d.account, t.from) && !w.mayBeOnSide(t, d.account, false) {
 			report("wall.history", "%v finds %v in the archive of %s", d, t, room)
 		}
 	}
