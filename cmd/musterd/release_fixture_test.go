@@ -20,6 +20,7 @@ import (
 	"muster/cmd/internal/node"
 	"muster/cmd/internal/nodetest"
 	"muster/feature/filetransfer/files/state/filespb"
+	"muster/feature/records/state/compliancepb"
 	"muster/fsm"
 	"muster/fsm/fsmtest"
 	guard "muster/fsm/restore"
@@ -238,6 +239,13 @@ func changesByDesign(table, key, stored, now string) bool {
 	switch table {
 	case "compliance.limits":
 		return key == "files.expiry" && now == "\n\ffiles.expiry" // the default of a year has become no limit
+	case "compliance.holds": // one that release 2.0 has secured is secured again, under a later revision
+		var before, after compliancepb.Hold
+		if proto.Unmarshal([]byte(stored), &before) != nil || proto.Unmarshal([]byte(now), &after) != nil || after.Revision <= before.Revision {
+			return false
+		}
+		before.Revision, before.Secured = after.Revision, after.Secured
+		return proto.Equal(&before, &after)
 	case "backups.attachments":
 		return now == stored+"\x20\x01" // Attachment.failing: the recorded repository does not exist here
 	case "files.files":
