@@ -9,4 +9,5 @@ var (
 	EncryptionPolicy = gate(11, "While compliance.enabled is on, end-to-end encrypted messages are rejected and OMEMO keys are not served, unless compliance.allow_encryption is set.")
 
 	MembershipPeriods = gate(11, "The times at which users join and leave groups are stored, so that a room message stays on the side of an ethical wall on which it was written.")
+	RestoredDetails   = gate(11, "A user who is restored under another JID keeps the title, department and phone numbers.")
 )

@@ -58,8 +58,8 @@ func (f *Feature) recordDownloads(ctx context.Context, events []state.Event) err
 	return capture.Write(ctx, f.r, entries...)
 }
 
-// HeldUploads returns the uploads that match a query, are under a legal hold and no longer download. A hold covers a
-// file by its owner, so no stored record need link to it.
+// HeldUploads returns the uploads that match a query and are under a legal hold. A hold covers a file by its owner,
+// so no stored record need link to it.
 func (f *Feature) HeldUploads(ctx context.Context, q *compliance.Query) (all []compliance.Record) {
 	held := compliance.Held(f.r.State())
 	if !held.Any() {
@@ -67,7 +67,7 @@ func (f *Feature) HeldUploads(ctx context.Context, q *compliance.Query) (all []c
 	}
 
 	f.eachFile(ctx, "", func(file state.File) {
-		if f.served(file) || !held.Covers(file.Owner) {
+		if !held.Covers(file.Owner) {
 			return
 		}
 

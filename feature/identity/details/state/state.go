@@ -28,8 +28,17 @@ func Module() fsm.Module {
 		UserDeleted:  deleteUser,
 		UserRenamed:  fsm.MoveRows(Table),
 		UserRetained: user.KeepRow(Table),
-		UserRestored: user.RestoreRow(Table),
+		UserRestored: restoreUser,
 	}
+}
+
+func restoreUser(tx *fsm.Tx, alias, name string) error {
+	for _, k := range user.TakeKept(tx, alias, Table.Name()) {
+		if k.Key == name || tx.Version() >= log.RestoredDetails {
+			tx.Put(Table, []byte(name), k.Value)
+		}
+	}
+	return nil
 }
 
 // Details describe a user's place in the organization. The zero value means none.
