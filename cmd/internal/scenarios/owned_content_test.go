@@ -268,6 +268,7 @@ func (w *world) logValues(name string) {
 		w.must(e)
 	}
 	w.must(files.TrailEntry(files.Event{Time: time.Now(), What: files.Stored, File: "gone", Name: name + ".pdf", Owner: at(name), Who: at(name), From: "ip-of-" + name}))
+	w.must(files.TrailEntry(files.Event{Time: time.Now(), Mark: 1, What: files.Fetched, File: "gone", Name: name + ".pdf", Owner: at(name), From: "ip-of-" + name}))
 	time.Sleep(time.Second)
 }
 
@@ -346,9 +347,9 @@ func TestUpgradeDeletesNothing(t *testing.T) {
 			}
 			return results[0]
 		}
-		m.has(check().Problem, "conversations: 1.", "values: 2.", "address: 1.")
+		m.has(check().Problem, "conversations: 1.", "values: 2.", "address: 2.")
 
-		for _, want := range []ownerless.Erased{{Conversations: 1, AuditEntries: 2, FileLogEntries: 1}, {}} {
+		for _, want := range []ownerless.Erased{{Conversations: 1, AuditEntries: 2, FileLogEntries: 2}, {}} {
 			var got ownerless.Erased
 			if err := m.call("retention.erase-ownerless", nil, &got); err != nil || got != want {
 				m.t.Errorf("erased %+v, %v; want %+v", got, err, want)

@@ -38,6 +38,9 @@ func (f *Feature) Ownerless(earlier bool) (ownerless.Content, error) {
 		if e.Name != "" && isErased(e.Owner) {
 			if file, exists := state.Get(r, e.File); !exists || file.Orphan {
 				e.Name, e.To = "", ""
+				if e.Who == "" { // the owner may have downloaded it
+					e.From = ""
+				}
 			}
 		}
 
