@@ -101,6 +101,9 @@ func (d Deleted) MessageName(r fsm.Reader) string {
 	return d.Alias
 }
 
+// Generation is the function Generation for the time of the deletion.
+func (d Deleted) Generation() uint64 { return d.generation }
+
 func decodeDeleted(alias string, v []byte) Deleted {
 	var row userpb.Deleted
 	fsm.Decode(DeletedTable, v, &row)

@@ -120,6 +120,19 @@ func TestHatsEndWithTheirWearer(t *testing.T) {
 		m.must(user.PurgeEntry(m.aliasOf("bob")))
 		m.lacks(hats(), "Dr bob")
 		m.has(hats(), "Dr carol")
+
+		m.must(user.DeleteEntry(m.machine, at("carol")))
+		m.finishRenames()
+		first := m.aliasOf("carol")
+		m.step("users carol")
+		m.finishRenames()
+		room, _ = rooms.Get(m.machine, m.room)
+		room.Config.Hats = append(room.Config.Hats, &rooms.Hat{Jid: at("carol"), Uri: "urn:next", Title: "Successor", Generation: user.Generation(m.machine, at("carol"))})
+		m.must(rooms.SetEntry(rooms.Change{Room: m.room, Config: room.Config}))
+		m.must(user.DeleteEntry(m.machine, at("carol")))
+		m.must(user.PurgeEntry(first))
+		m.lacks(hats(), "Dr carol")
+		m.has(hats(), "Successor")
 	})
 }
 

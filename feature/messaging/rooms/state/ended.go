@@ -79,8 +79,14 @@ func eraseUser(tx *fsm.Tx, name string) error {
 	}
 
 	wearer := user.OriginalJID(name)
-	hasSuccessor := !active && user.Exists(tx, wearer)
-	deleteHats(tx, wearer, func(h *Hat) bool { return !hasSuccessor || h.Generation != user.Generation(tx, wearer) })
+	var others []uint64 // the generations of the JID's other holders
+	for _, d := range user.DeletedWith(tx, wearer) {
+		others = append(others, d.Generation())
+	}
+	if j, _ := jid.Parse(wearer); !active && (user.Exists(tx, wearer) || !user.IsLocal(tx, j)) {
+		others = append(others, user.Generation(tx, wearer))
+	}
+	deleteHats(tx, wearer, func(h *Hat) bool { return !slices.Contains(others, h.Generation) })
 	return nil
 }
 
