@@ -247,6 +247,15 @@ func TestFileEndsWithItsLastMessage(t *testing.T) {
 		destroy()
 		m.wantFileEnded(false)
 	})
+	withFile("not by the size limit after a message to a federated user", func(m *mucRig, _ func()) {
+		put := message.PutEntry(message.Put{From: at("alice"), To: "pat@partner.example", XML: []byte(directXML("pat", "1", file)), KeepSent: true})
+		number, _ := message.PutResult(m.writeMessageLog(put))
+		m.writeMessageLog(message.TrimDeliveredEntry([]uint64{number}))
+		if _, stored := message.ByNumber(m.messages, number); stored {
+			m.t.Fatal("the message is still stored")
+		}
+		m.wantFileEnded(false)
+	})
 	withFile("not while a recipient without an archive exists", func(m *mucRig, _ func()) {
 		m.writeMessageLog(message.PutEntry(message.Put{From: at("alice"), To: at("bob"), XML: []byte(directXML("bob", "1", file)), KeepSent: true}))
 		m.eraseWithArchive("alice")

@@ -19,7 +19,7 @@ const maxErasedLinks = 32
 
 // ErasedLink stands for the erased messages between two JIDs that had a file.
 type ErasedLink struct {
-	From, To string // To is "" if the size limit has removed them
+	From, To string // To is "" if the size limit has removed them from the recipient's archive
 	Sent     time.Time
 	Erased   uint64 // rises with each erasure
 }

@@ -58,8 +58,12 @@ func trimDelivered(tx *fsm.Tx, numbers []uint64) {
 	for _, n := range numbers {
 		var row messagepb.MessageRow
 		if n < limit && fsm.Load(tx, Messages, numberKey(n), &row) && !slices.Contains(queueOf(tx, row.To).numbers, n) {
+			elsewhere := row.To
+			if row.KeepReceived {
+				elsewhere = "" // the recipient's copy ends too
+			}
 			unarchive(tx, n, &row)
-			noteErasedLinks(tx, row.From, "", row.Time, row.Xml)
+			noteErasedLinks(tx, row.From, elsewhere, row.Time, row.Xml)
 		}
 	}
 }
