@@ -81,7 +81,7 @@ func (h HeldJIDs) Any() bool { return len(h.Listed) > 0 }
 // aliases of its deleted holders, which own their files, without listing them.
 func (h HeldJIDs) Covers(named ...string) bool {
 	listed := func(j string) bool { return h.Listed[j] || h.Listed[user.OriginalJID(j)] }
-	return h.Any() && slices.ContainsFunc(PartiesOf(h.control, time.Time{}, named...), listed)
+	return h.Any() && slices.ContainsFunc(partiesAmong(heldAskers, h.control, time.Time{}, named), listed)
 }
 
 func (h HeldJIDs) sorted() []string { return slices.Sorted(maps.Keys(h.Listed)) }

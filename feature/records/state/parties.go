@@ -34,6 +34,10 @@ var DutyIDs = fsm.NewTable("duties.ids", fsm.Impersonal).Since(log.Departments) 
 // PartiesOf returns the parties to a message that names some bare JIDs. An asker has the JID that she had at a time, or
 // without a time each of her JIDs. An erased asker is known only while a hold, a retention rule or a rename lists her JID.
 func PartiesOf(control fsm.Reader, at time.Time, named ...string) []string {
+	return partiesAmong(askers, control, at, named)
+}
+
+func partiesAmong(candidates *fsm.Memo[*askerIndex], control fsm.Reader, at time.Time, named []string) []string {
 	all := slices.Clip(named)
 	for _, j := range named {
 		duty, mark, ok := ParseConversation(j)
@@ -41,7 +45,7 @@ func PartiesOf(control fsm.Reader, at time.Time, named ...string) []string {
 			continue
 		}
 
-		for _, party := range append(askers.Get(control).names(duty, mark, at), DutyOf(control, j)) {
+		for _, party := range append(candidates.Get(control).names(duty, mark, at), DutyOf(control, j)) {
 			if party != "" && !slices.Contains(all, party) {
 				all = append(all, party)
 			}
@@ -171,6 +175,17 @@ var askers = fsm.NewMemo(func(control fsm.Reader) *askerIndex {
 	}
 
 	slices.SortStableFunc(x.accounts, func(a, b namedAccount) int { return cmp.Compare(a.until, b.until) })
+	return x
+})
+
+// heldAskers is askers for the held JIDs alone. Messages wait for it, and any change of a user discards both.
+var heldAskers = fsm.NewMemo(func(control fsm.Reader) *askerIndex {
+	x := &askerIndex{secret: conversationSecret(control)}
+	for _, j := range Held(control).sorted() {
+		for _, h := range user.Holders(control, j) {
+			x.accounts = append(x.accounts, namedAccount{id: user.AccountAt(control, j, h.From), name: j})
+		}
+	}
 	return x
 })
 
