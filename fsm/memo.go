@@ -1,6 +1,9 @@
 package fsm
 
-import "sync/atomic"
+import (
+	"slices"
+	"sync/atomic"
+)
 
 // Memo is a function of the state whose result a Machine keeps until one of the tables that it has read changes. Use it
 // for small tables that are read often. Declare it once, as a package variable.
@@ -63,7 +66,9 @@ func (s *readSet) record(t *Table) {
 		s.seen = append(s.seen, revision{value: 1}) // never current
 		return
 	}
-	s.seen = append(s.seen, revision{counter, counter.Load()})
+	if !slices.ContainsFunc(s.seen, func(r revision) bool { return r.counter == counter }) { // the first read decides
+		s.seen = append(s.seen, revision{counter, counter.Load()})
+	}
 }
 
 func (s *readSet) Get(t *Table, key []byte) ([]byte, bool) {
