@@ -137,9 +137,6 @@ func TestSearchFindsDutyConversations(t *testing.T) {
 	withDuty(t, "after the asker and the duty have gone", func(m dutyRig) {
 		m.startRecording(true)
 		m.consult("alice", "hers")
-		if got := rooms.ConversationsOf(m.machine, jid.MustParse(at("alice"))); len(got) != 1 || got[0] != m.room {
-			m.t.Errorf("her conversations: %v", got)
-		}
 
 		m.must(user.RenameEntry(at("alice"), at("alicia")))
 		m.steps("wait 5s", "online alicia/pc")

@@ -178,14 +178,3 @@ func Ownership(r fsm.Reader, room, user string) (exists, owner bool) {
 	exists = fsm.Load(r, Rooms, []byte(room), &row) && row.Config.GetPersistent()
 	return exists, exists && fsm.Load(r, Affiliations, fsm.Key(room, user), &a) && Affiliation(a.Affiliation) == Owner
 }
-
-// ConversationsOf returns the existing conversations in which a user asks a duty, open or closed.
-func ConversationsOf(r fsm.Reader, asker jid.JID) (all []jid.JID) {
-	for _, name := range roomsOf(r, asker.Bare().String()) {
-		room := jid.MustParse(name)
-		if _, ok := ConversationOf(r, room); ok {
-			all = append(all, room)
-		}
-	}
-	return all
-}
