@@ -22,7 +22,7 @@ func ByKey(part int, ends End, access Access) Personal {
 	return Personal{Ends: ends, Access: access, KeyPart: part}
 }
 
-// ByField declares a table whose rows belong to the user in one field of their value.
+// ByField declares a log whose rows belong to the user who had the JID in one field, at the time in the field "time".
 func ByField(name string, ends End, access Access) Personal {
 	return Personal{Ends: ends, Access: access, Field: name}
 }

@@ -19,11 +19,11 @@ import (
 const nsAccounts = "urn:xmpp:pie:0"
 
 type userExportCmd struct {
-	File   string `arg:"" help:"Output file; - for standard output."`
-	Format string `default:"xep0227" enum:"xep0227" help:"Export format: xep0227, which ejabberd and Prosody also read."`
-	Prefix string `xor:"users" help:"Only accounts whose JID has this prefix."`
-	Access string `xor:"users" placeholder:"JID" help:"Answer this user's request for access: add room messages, conversations with duties and other stored data, and omit the credentials."`
-	Quiet  bool   `short:"q" help:"Do not show progress."`
+	File   string  `arg:"" help:"Output file; - for standard output."`
+	Format string  `default:"xep0227" enum:"xep0227" help:"Export format: xep0227, which ejabberd and Prosody also read."`
+	Prefix string  `xor:"users" help:"Only accounts whose JID has this prefix."`
+	Access *string `xor:"users" placeholder:"JID" help:"Answer this user's request for access: add room messages, conversations with duties and other stored data, and omit the credentials."`
+	Quiet  bool    `short:"q" help:"Do not show progress."`
 }
 
 // Run writes all accounts, domain by domain.
@@ -32,12 +32,15 @@ func (c *userExportCmd) Run(a *app) (err error) {
 	if err := a.operate(a.ctx, "user.export-check", struct{}{}, &freshness); err != nil {
 		return err
 	}
-	if c.Access != "" {
-		account, err := call(a, adminapi.OpUserShow, adminapi.ByUser{User: c.Access})
+	if c.Access != nil {
+		if strings.TrimSpace(*c.Access) == "" {
+			return fault.New(fault.BadRequest, "user.export", "", "--access requires a user's JID; nothing was exported")
+		}
+		account, err := call(a, adminapi.OpUserShow, adminapi.ByUser{User: *c.Access})
 		if err != nil {
 			return err
 		}
-		c.Access = account.JID
+		c.Access = &account.JID
 	}
 	out := a.out
 	if c.File != "-" {
@@ -68,7 +71,7 @@ func (c *userExportCmd) Run(a *app) (err error) {
 			}
 			fmt.Fprintf(w, "<user name='%s'>", xmltree.Escape(name))
 			number := line.next()
-			for place := (migration.Place{User: name + "@" + of, NoWait: true, Number: number, Prefix: c.Prefix, Access: c.Access != ""}); ; {
+			for place := (migration.Place{User: name + "@" + of, NoWait: true, Number: number, Prefix: c.Prefix, Access: c.Access != nil}); ; {
 				var part migration.Part
 				if err := a.operate(a.ctx, "user.export", place, &part); err != nil {
 					return err
@@ -108,8 +111,8 @@ func (c *userExportCmd) Run(a *app) (err error) {
 
 // each calls fn for the accounts that are wanted, page by page.
 func (c *userExportCmd) each(a *app, fn func(name, domain string) error) error {
-	if c.Access != "" {
-		name, domain, _ := strings.Cut(c.Access, "@")
+	if c.Access != nil {
+		name, domain, _ := strings.Cut(*c.Access, "@")
 		return fn(name, domain)
 	}
 	for after := ""; ; {

@@ -30,6 +30,7 @@ func TestExportWarns(t *testing.T) {
 		contains(t, out, "</server-data>")
 		contains(t, errs, "the export is empty")
 		contains(t, errs, "accounts exported: 0")
+		s.fails(fault.BadRequest, "--access requires", "user", "export", "--access", "", "-")
 	}
 }
 

@@ -38,19 +38,19 @@ import (
 
 // portableModules returns the modules whose data follows an account. It fails the test for one that cannot export it.
 func portableModules(t *testing.T) (portable []fsm.Module) {
-	declared := map[string]bool{}
+	declared := map[string][]userdata.Kind{}
 	for _, f := range modules.Features("") {
-		if _, ok := f.(userdata.Declarer); ok {
-			declared[f.(router.Stateful).State().Name] = true
+		if d, ok := f.(userdata.Declarer); ok {
+			declared[f.(router.Stateful).State().Name] = d.UserData()
 		}
 	}
 	exported := func(t *fsm.Table) bool { return t.Personal().Ends != "" && t.Personal().Access == fsm.Exported }
 	for _, m := range modules.Control() {
 		switch {
 		case m.Name == "fsm/user" || !slices.ContainsFunc(m.Tables, exported):
-		case !declared[m.Name]:
+		case declared[m.Name] == nil:
 			t.Errorf("%s has a table with fsm.Exported, so its feature must implement userdata.Declarer", m.Name)
-		default:
+		case slices.ContainsFunc(declared[m.Name], func(k userdata.Kind) bool { return k.Access == nil }):
 			portable = append(portable, m)
 		}
 	}

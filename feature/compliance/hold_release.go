@@ -16,8 +16,8 @@ import (
 const holdScope = "hold:" // starts the name of such a change
 
 var (
-	textReleased  = phrase.New("compliance.released", "Legal hold %s is released. Its records and files expire normally unless another hold covers them.")
-	textReleasing = phrase.New("compliance.releasing", "Legal hold %s ends at %s. Its records and files then expire normally unless another hold covers them. Until then, muster retention cancel stops the release.")
+	textReleased  = phrase.New("compliance.released", "Legal hold %s is released. Unless another hold covers them, its records and their files now follow compliance.retention, which by default retains them forever.")
+	textReleasing = phrase.New("compliance.releasing", "Legal hold %s ends at %s. Unless another hold covers them, its records and their files then follow compliance.retention, which by default retains them forever. Until then, muster retention cancel stops the release.")
 	textHoldStays = phrase.New("compliance.release-canceled", "The release is canceled, and legal hold %s stays in effect.")
 )
 

@@ -50,8 +50,8 @@ var markerPattern = regexp.MustCompile(`zq~[a-z]{3,}`)
 // The markers by place.
 var (
 	profileMarkers = strings.Fields(`zq~name zq~email zq~title zq~mobile zq~absence zq~mailbox zq~device zq~cucm zq~contact zq~report zq~list
-		zq~private zq~card zq~pep zq~prefs zq~taxi zq~config zq~nick`)
-	hiddenMarkers       = strings.Fields("zq~override zq~push zq~token zq~dialog zq~guest")   // an answer to a request for access omits them
+		zq~private zq~card zq~pep zq~prefs zq~taxi zq~config zq~nick zq~guest zq~service`)
+	hiddenMarkers       = strings.Fields("zq~override zq~push zq~token zq~dialog")            // an answer to a request for access omits them
 	ownMarkers          = strings.Fields("zq~note zq~imported")                               // only her archive has them
 	chatMarkers         = strings.Fields("zq~sent zq~received zq~whisper")                    // bob's archive has them too
 	roomMarkers         = strings.Fields("zq~posted zq~roomfile")                             // in labRoom
@@ -148,7 +148,7 @@ func (l *markedLab) markClientData() {
 	c.Send("<presence type='subscribe' to='bob@x.test'/>")
 	c.pings()
 	const node = "urn:test:notes"
-	bob := jid.MustParse("bob@x.test")
+	bob, service := jid.MustParse("bob@x.test"), jid.MustParse("pubsub.x.test")
 	item := func(text string) pubsub.Item {
 		return pubsub.Item{ID: "1", XML: []byte("<x xmlns='urn:test'>" + text + "</x>")}
 	}
@@ -156,7 +156,8 @@ func (l *markedLab) markClientData() {
 	l.commit(blocking.PutListEntry(labUser, "zq~list", []blocking.Item{{Deny: true, Traffic: blocking.PresenceOut}}), blocking.DefaultEntry(labUser, ""),
 		pubsub.PublishEntry(labUser, node, nil, item("zq~pep")), pubsub.ConfigureEntry(labUser, node, open), pubsub.CreateEntry(bob, node, open),
 		pubsub.ContributeEntry(bob, node, labUser, nil, []pubsub.Item{item("zq~guest")}, false),
-		pubsub.SubscribeWithEntry(bob, node, labUser, "subscribed", nil), pubsub.AffiliateEntry(bob, node, labUser, "publisher"))
+		pubsub.SubscribeWithEntry(bob, node, labUser, "subscribed", nil), pubsub.AffiliateEntry(bob, node, labUser, "publisher"),
+		pubsub.CreateServiceEntry(service, node, bob, open), pubsub.ContributeEntry(service, node, labUser, nil, []pubsub.Item{item("zq~service")}, false))
 }
 
 func (l *markedLab) markCredentials() {

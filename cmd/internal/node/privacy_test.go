@@ -17,6 +17,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/operation"
+	"muster/internal/storage/fileid"
 	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/replication"
@@ -30,6 +31,7 @@ func TestPersonalData(t *testing.T) {
 	for name, event := range map[string]func(*markedLab){
 		"declarations":     (*markedLab).checkDeclarations,
 		"purge":            (*markedLab).checkPurge,
+		"erasure":          (*markedLab).checkErasure,
 		"hold on the user": (*markedLab).checkHoldOnUser,
 		"hold on the duty": (*markedLab).checkHoldOnDuty,
 		"recording":        (*markedLab).checkRecording,
@@ -115,13 +117,17 @@ func (l *markedLab) checkDeclarations() {
 	l.wantNone("carol's request for access", found{}.add("export", l.accessAnswer("carol@x.test")))
 	l.contains("the trace of her messages", l.admin("POST", "/messages/trace", `{"user":"lea@x.test","limit":100}`), labDuty)
 	shown, _ := l.callAs("room.show", operation.Reader, map[string]string{"room": l.conversation})
-	l.wantNone("an auditor's answers", found{}.add("room.show", shown))
+	logged, err := l.callAs("file.log", operation.Auditor, struct{}{})
+	l.check(err)
+	l.contains("an auditor's file log", logged, "zq~roomfile")
+	l.wantNone("an auditor's answers", found{}.add("room.show", shown).add("file.log", logged).among([]string{"zq~name", "zq~dutyfile"}))
 }
 
 // leftByPurge maps the markers that a purge leaves to the words with which docs/operator/retention.md lists them.
 var leftByPurge = map[string]string{
 	"zq~sent zq~received zq~whisper zq~chatfile": "the other party's copy of a message",
 	"zq~posted zq~nick zq~roomfile":              "room messages",
+	"zq~service":                                 "items on the pubsub service",
 }
 
 func (l *markedLab) checkPurge() {
@@ -137,8 +143,8 @@ func (l *markedLab) checkPurge() {
 	l.purge()
 	l.awaitEnd("after the purge, the stores", func() found {
 		f := l.stored()
-		for _, marker := range left { // only messages have them
-			if f[marker] = slices.DeleteFunc(f[marker], func(place string) bool { return place == "message.messages" }); len(f[marker]) == 0 {
+		for _, marker := range left { // only messages and items have them
+			if f[marker] = slices.DeleteFunc(f[marker], func(place string) bool { return place == "message.messages" || place == "pubsub.items" }); len(f[marker]) == 0 {
 				delete(f, marker)
 			}
 		}
@@ -164,6 +170,20 @@ func (l *markedLab) checkPurge() {
 	}
 	l.createUser("lea")
 	l.wantNone("the next holder's request for access", found{}.add("export", l.accessAnswer(labUser.String())))
+}
+
+// checkErasure erases the account as the end of account.deleted_retention does, which leaves her files to their recipients.
+func (l *markedLab) checkErasure() {
+	l.https("GET", l.files["zq~dutyfile"], "")
+	time.Sleep(10 * time.Second)
+	l.commit(user.EraseEntry(labUser.String()))
+	time.Sleep(5 * time.Minute)
+	l.wantNone("after the erasure, the stores", l.stored().among(conversationMarkers))
+	l.wantAll("after the erasure, the downloads", l.downloads(), []string{"zq~chatfile", "zq~roomfile"})
+	id := fileid.Public(strings.Split(l.files["zq~dutyfile"], "/")[2])
+	if logged := l.admin("POST", "/operations/file.log", `{"file":"`+id+`"}`); !strings.Contains(logged, id) || strings.Contains(logged, "@") {
+		l.t.Errorf("the file log names the users of the conversation's file: %s", logged)
+	}
 }
 
 func (l *markedLab) purge() { l.operate("user.purge", `{"user":"lea@x.test","delete":true}`) }
@@ -293,11 +313,20 @@ func (l *markedLab) checkWallAndBlock() {
 }
 
 func (l *markedLab) checkDestruction() {
+	published := l.upload("plan.txt", "plan")
+	lea := l.session("pc")
+	defer lea.Close()
+	lea.Exchange(fmt.Sprintf(joinRoom, labRoom, "zq~nick"), "<subject")
+	lea.Exchange("<message type='groupchat' to='"+labRoom+"'><body>https://x.test"+published+"</body></message>", "plan.txt")
+	lea.ask("type='set'", "<vCard xmlns='vcard-temp'><URL>https://x.test"+published+"</URL></vCard>")
 	l.operate("room.destroy", `{"room":"`+labRoom+`"}`)
 	l.awaitEnd("after the room's destruction, the downloads", func() found { return l.downloads().among(roomMarkers) })
 	l.awaitEnd("after the room's destruction, the acknowledgements", l.acknowledgements)
 	l.wantNone("after the room's destruction, the stores", l.stored().among([]string{"zq~posted"}))
 	l.wantAll("the other files' downloads", l.downloads(), []string{"zq~chatfile", "zq~dutyfile", "zq~unsentfile"})
+	if !l.serves(published, "plan")() {
+		l.t.Error("a file has ended although a vCard links to it")
+	}
 }
 
 func (l *markedLab) checkRestore() {

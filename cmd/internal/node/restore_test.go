@@ -116,7 +116,7 @@ var restoredViews = map[string]restoredView{
 	"roster":         {"roster.items roster.rosters roster.removed roster.approvals", only(`<item.*</query>`, viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:roster'/>")), "Robert"},
 	"blocking":       {"blocking.lists blocking.counts", viaIQ("lea", "type='get'", "<blocklist xmlns='urn:xmpp:blocking'/>"), "spam@peer.test"},
 	"privacy lists":  {"blocking.privacy", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:privacy'><list name='invisible'/></query>"), "presence-out"},
-	"ethical walls": {"blocking.walls", func(l *lab) string {
+	"ethical walls": {"blocking.walls blocking.wall-times groups.periods", func(l *lab) string {
 		return viaOperation("wall.list", "{}")(l) + viaOperation("wall.status", "{}")(l)
 	}, "in force: 1"},
 	"private storage": {"private.elements private.counts", viaIQ("lea", "type='get'", "<query xmlns='jabber:iq:private'><note xmlns='urn:test'/></query>"), "private note"},
@@ -195,6 +195,8 @@ var otherTables = map[string]string{
 	"user.moves user.departed user.shelved user.former user.handovers user.arriving user.federated-contacts roster.holders roster.shelved roster.shelved-contacts peering.removed peering.own-identities peering.identities peering.identity-buckets peering.grantees message.ended-holds peering.unconfirmed user.rename-cursors move.active move.finished move.rosters move.renames move.successors move.releases move.acquisitions message.transfers message.transfers-to": "progress of exchanges with a second cluster",
 
 	"user.releases user.closing message.fences": "they order messages that are in flight; TestFenceExpires",
+
+	"user.erased rooms.ended message.erased-links": "written by an erasure, whose jobs continue; TestPersonalData",
 
 	"roster.outbox": "empty except while a stanza is being sent; TestSubscriptionOutlivesItsProposer",
 

@@ -80,6 +80,14 @@ func TestDutyHidesHolderFromBlockedWatcher(t *testing.T) {
 		return ""
 	}
 
+	withDuty(t, "the members of a conversation", func(m dutyRig) {
+		const members = "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='member'/></query>"
+		m.ask("alice", "first")
+		m.has(m.iq("alice", "get", members), at("bob"))
+		m.send("bob", "<iq type='set' id='b'><block xmlns='urn:xmpp:blocking'><item jid='%s'/></block></iq>", at("alice"))
+		m.lacks(m.iq("alice", "get", members), at("bob"))
+	})
+
 	withDuty(t, "a block", func(m dutyRig) {
 		watch(m)
 		m.blockJID("bob", at("alice"))
@@ -278,6 +286,22 @@ func TestMessageStaysOnItsSide(t *testing.T) {
 			m.wantReads("tina", "report", false)
 		})
 	}
+
+	withSides(t, "the author corrects it from the other side", func(m sidesRig) {
+		m.wall("group:b")
+		m.write("bob", "price")
+		m.change("add", "b", "bob")
+		m.change("remove", "a", "bob")
+		m.join("bob", "")
+		m.post("bob", "edit", correctionXML("price", "report"))
+		m.leave("bob")
+
+		m.bookmark("tina")
+		m.lacks(m.send("tina", "<iq type='get' id='i'><inbox xmlns='urn:xmpp:inbox:1'/></iq>"), "report")
+		m.wantReads("tina", "report", false)
+		m.wantReads("tina", "price", true)
+		m.wantReads("rita", "report", true)
+	})
 
 	// The room's owner is on the side of the domain, which closes the room to tina.
 	wantOnSideOfGroup := func(m sidesRig, written time.Time, want bool) {

@@ -401,7 +401,7 @@ func testCorrections(t *testing.T, r *rig) {
 	r.wantSQL(`UPDATE muster.messages SET retraction = false WHERE retraction RETURNING body`, "vault") // as release 1.5 exported it
 	err := r.ReadArchive(t.Context(), r.messages, lobby, func(_ context.Context, from fsm.Reader) error {
 		page, err := message.Read(from, message.Query{Owner: lobby, Max: 1})
-		if got := revision.RoomHistory(from, lobby, page.Messages); len(got) != 1 || !strings.Contains(string(got[0].XML), "vault") {
+		if got := revision.RoomHistory(from, lobby, page.Messages, nil); len(got) != 1 || !strings.Contains(string(got[0].XML), "vault") {
 			t.Errorf("history: %+v", got)
 		}
 		return err
@@ -421,7 +421,7 @@ func testModeration(t *testing.T, r *rig) {
 	for _, where := range []string{"on the node", "moved"} {
 		err := r.ReadArchive(t.Context(), r.messages, lobby, func(_ context.Context, from fsm.Reader) error {
 			page, err := message.Read(from, message.Query{Owner: lobby, Max: 2})
-			if left := revision.RoomHistory(from, lobby, page.Messages); len(left) != 1 || left[0].Number == spam.Number {
+			if left := revision.RoomHistory(from, lobby, page.Messages, nil); len(left) != 1 || left[0].Number == spam.Number {
 				t.Errorf("with the notice %s: %+v", where, left)
 			}
 			return err

@@ -9,6 +9,7 @@ import (
 
 	"muster/feature/filetransfer/files/state"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/records/ownerless"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -23,7 +24,8 @@ import (
 const (
 	linkedMethod = "files.linked" // which of these files may a message of the called cluster have?
 
-	scanStep     = 10_000           // messages between two checks for cancellation
+	scanStep     = 10_000 // messages between two checks for cancellation
+	longScan     = 10 * time.Second
 	peerScanTime = 15 * time.Minute // for the peer clusters to answer linkedMethod
 )
 
@@ -34,17 +36,32 @@ func (f *Feature) scheduleErasedMessages(reg *router.Registry) {
 	wake := jobs.NewSignal()
 	reg.Watch(message.ErasedLinks, func(fsm.Change) { wake.Send() })
 
+	logErasure := ownerless.Job("files/log-erasure", f.r, f, user.ErasedTable)
+	logErasure.Wake = jobs.NewSignal()
+	reg.Schedule(logErasure)
+
+	var resumes time.Time          // after a long scan, as archive.max_bytes would otherwise cause one after another
 	var examined map[string]uint64 // download key → ErasedLink.Erased when the file was found in use
 	reg.Schedule(router.Job{Name: "files/erased-messages", Every: time.Hour, MaxRetry: time.Hour, Paced: true, AfterRestore: true, Wake: wake,
 		Begin: func() func() {
 			examined = map[string]uint64{}
 			return nil
 		},
-		Step: func(ctx context.Context) (bool, error) { return false, f.endUnused(ctx, examined) }})
+		Step: func(ctx context.Context) (bool, error) {
+			began := time.Now()
+			if began.Before(resumes) {
+				return false, nil
+			}
+			err := f.endUnused(ctx, examined, logErasure.Wake)
+			if took := time.Since(began); took > longScan {
+				resumes = began.Add(tendShare * took)
+			}
+			return false, err
+		}})
 }
 
 // endUnused withdraws the files whose last message is erased. expire deletes them unless a record or a legal hold needs them.
-func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64) error {
+func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64, ended jobs.Signal) error {
 	if f.r.Messages() == nil {
 		return nil
 	}
@@ -75,6 +92,9 @@ func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64) err
 		return err
 	}
 	maps.Copy(examined, changed)
+	if len(unused) > 0 {
+		ended.Send()
+	}
 
 	slices.Sort(gone)
 	for some := range slices.Chunk(append(gone, unused...), message.MaxSweep) {
@@ -174,9 +194,9 @@ func (f *Feature) usesAnywhere(ctx context.Context, files uploadTimes) (map[stri
 		})
 	}
 
-	all := map[string]uses{}
+	all, published := map[string]uses{}, f.linkedOutsideMessages(files)
 	for id, uploaded := range files {
-		if offloaded(uploaded) { // also during the scan
+		if published[id] || offloaded(uploaded) { // also during the scan
 			all[id] = uses{Attached: true}
 			continue
 		}
@@ -194,6 +214,26 @@ func (f *Feature) usesAnywhere(ctx context.Context, files uploadTimes) (map[stri
 		all[id] = found
 	}
 	return all, ctx.Err()
+}
+
+// linkedOutsideMessages returns those of the files to which other content links, such as a pubsub item, a vCard, a room's
+// description or an announcement. It searches every table that is neither an index nor a log.
+func (f *Feature) linkedOutsideMessages(files uploadTimes) map[string]bool {
+	found := map[string]bool{}
+	for _, t := range f.r.State().(*fsm.Machine).Tables() {
+		p := t.Personal()
+		hasContent := p.Ends == "" || p.Ends == fsm.WithAccount && p.Access != fsm.Internal
+		if !hasContent || len(files) == 0 {
+			continue
+		}
+		f.r.State().Scan(t, nil, nil, func(_, value []byte) bool {
+			for key := range fileid.Linked(value) {
+				found[fileid.Public(key)] = true
+			}
+			return true
+		})
+	}
+	return found
 }
 
 // dropLinkedOnPeers removes the files that a peer cluster's message may have. It fails unless every peer answers.

@@ -32,7 +32,6 @@ import (
 
 	"muster/feature/filetransfer/files/state"
 	"muster/feature/records/capture"
-	"muster/feature/records/ownerless"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
@@ -179,7 +178,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.scheduleRetractions(reg)
 	f.scheduleWalledRetractions(reg)
 	f.scheduleErasedMessages(reg)
-	reg.Schedule(ownerless.Job("files/log-erasure", f.r, f, user.ErasedTable))
 	f.scheduleReplicas(reg)
 	reg.Schedule(router.Job{Name: "files-bucket", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.bucket.poked, Begin: f.bucket.beginSweeping, Step: f.sweep, OwnAlarm: true})
 	reg.Schedule(router.Job{Name: "files-copies", Every: lookEvery, MaxRetry: retryEvery, AfterRestore: true, Wake: f.outside.poked, Begin: f.outside.beginCopying, Step: f.copyOut,

@@ -299,6 +299,18 @@ func (f *Feature) concernsDuty(recipient string) bool {
 	return err == nil && (duties.IsConversation(to) || user.IsDuty(f.r.State(), recipient))
 }
 
+// sentToDuties maps each logged file of a conversation with a duty to the latest such recipient.
+func (f *Feature) sentToDuties() map[string]string {
+	all := map[string]string{}
+	state.Trail(f.r.State(), func(e state.Event) bool {
+		if e.What == state.Sent && all[e.File] == "" && f.concernsDuty(e.To) {
+			all[e.File] = e.To
+		}
+		return true
+	})
+	return all
+}
+
 func (f *Feature) opLog(ctx context.Context, in *LogQuery) (*LogLines, error) {
 	user := ""
 	if in.User != "" {
@@ -312,6 +324,10 @@ func (f *Feature) opLog(ctx context.Context, in *LogQuery) (*LogLines, error) {
 	if in.Days > 0 {
 		since = time.Now().AddDate(0, 0, -in.Days)
 	}
+	var confidential map[string]string
+	if !operation.CallerOf(ctx).May(operation.Compliance) {
+		confidential = f.sentToDuties()
+	}
 	out, id := &LogLines{Events: []LogLine{}}, idIn(in.File)
 	state.Trail(f.r.State(), func(e state.Event) bool {
 		if e.Time.Before(since) {
@@ -320,7 +336,7 @@ func (f *Feature) opLog(ctx context.Context, in *LogQuery) (*LogLines, error) {
 		if user != "" && e.Who != user && e.To != user && e.Owner != user || id != "" && !fileid.Matches(e.File, id) {
 			return true
 		}
-		if !operation.CallerOf(ctx).May(operation.Compliance) && f.concernsDuty(e.To) {
+		if confidential[e.File] != "" && (e.What != state.Sent || f.concernsDuty(e.To)) { // a download links the asker to the holder
 			return true
 		}
 		if !operation.Matches(in.Search, e.What, e.Who, e.To, e.Name, e.From, fileid.Public(e.File)) {

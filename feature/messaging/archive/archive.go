@@ -140,6 +140,7 @@ func (f *Feature) serveQuery(c *router.Ctx, iq *stanza.Packet, authors Authors, 
 	}
 	if !c.Own() {
 		req.Match = WithinWalls(c.Router(), iq.From, req.Match)
+		req.readable = WithinWalls(c.Router(), iq.From, nil)
 	}
 	var page message.Page
 	index, room := revisionsOf(c), !c.Own()

@@ -15,6 +15,8 @@ type request struct {
 	message.Query
 	id   string // of the query, which comes back in each result
 	flip bool   // the page's messages are sent in reverse order
+
+	readable func(*message.Message) bool // by the walls; nil: all messages are
 }
 
 // nsText is the search for words in an archive (XEP-0431), and fieldText its field.

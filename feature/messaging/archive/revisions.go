@@ -27,7 +27,7 @@ func revisionsOf(c *router.Ctx) *revisions {
 func (x *revisions) read(ctx context.Context, r fsm.Reader, req *request, room bool) (message.Page, error) {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	view, q := x.index.Archive(ctx, r, req.Owner, room), req.Query
+	view, q := x.index.Archive(ctx, r, req.Owner, room).Within(req.readable), req.Query
 	search := len(q.Words) > 0
 	if search {
 		q.Match = func(m *message.Message) bool { return req.Match(m) && view.Apply(new(*m)) == revision.Current }

@@ -198,6 +198,9 @@ func (e *entry) isAnsweredCall(p *stanza.Packet) bool {
 func (s *scan) count(ctx context.Context) {
 	slices.Reverse(s.messages)
 	view := revision.Among(ctx, s.owner, s.messages)
+	if s.room != nil {
+		view.Within(s.withinWalls)
+	}
 	for _, u := range slices.Backward(s.unread) {
 		switch view.Apply(&u.message) {
 		case revision.Retracted:

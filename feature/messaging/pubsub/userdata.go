@@ -3,12 +3,15 @@ package pubsub
 import (
 	"bytes"
 	"cmp"
+	"context"
 	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"muster/feature/messaging/pubsub/state"
 	"muster/fsm"
+	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/migrate"
 	"muster/log"
@@ -21,8 +24,28 @@ func (f *Feature) UserData() []userdata.Kind {
 	return []userdata.Kind{
 		{Name: "nodes", First: true, Profile: true, Export: exportNodes, Import: map[string]func(*userdata.Import, *stanza.Element){stanza.NSPubSubOwner + " pubsub": userdata.Each(f.importNode)}},
 		{Name: "items", Profile: true, Pages: exportItems, Import: map[string]func(*userdata.Import, *stanza.Element){stanza.NSPubSub + " pubsub": userdata.Each(importItems)}},
+		{Name: "contributions", Access: f.writeContributions},
 		{Name: "subscribers", Last: true, Value: userdata.JSON(getSubscribers, putSubscribers)},
 	}
+}
+
+// writeContributions writes the items that a user has published on the pubsub service or in other users' nodes. A
+// position is the number of items before it.
+func (f *Feature) writeContributions(_ context.Context, u *user.User, b *stanza.Builder, after string) (next string, err error) {
+	from, _ := strconv.Atoi(after) // 0 for the first page
+	all, size := state.Contributions(f.reg.Router().State(), u.Name), 0
+	for i := max(from, 0); i < len(all); i++ {
+		if size > userdata.PartBytes {
+			return strconv.Itoa(i), nil
+		}
+		holder, node, id := all[i][0], all[i][1], all[i][2]
+		if it, ok := state.GetItem(f.reg.Router().State(), jid.MustParse(holder), node, id); ok {
+			b.Open("published", userdata.NSAccess, "at", holder, "node", node, "time", it.Time.UTC().Format(time.RFC3339))
+			b.Open("item", stanza.NSPubSub, "id", id).Raw(it.XML).Close().Close().Text("\n")
+			size += len(it.XML)
+		}
+	}
+	return "", nil
 }
 
 // spaceNote, followed by a node's name, is the number of items that fit without displacing any.

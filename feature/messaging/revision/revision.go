@@ -42,10 +42,11 @@ type View struct {
 	index    *Index
 	src      source
 	owner    string
-	split    bool                // each correspondent has a conversation of its own
-	last     uint64              // no message has a higher number
-	moved    uint64              // messages with lower numbers are in the external archive
-	outcomes map[string]*outcome // by archive ID
+	split    bool                        // each correspondent has a conversation of its own
+	last     uint64                      // no message has a higher number
+	moved    uint64                      // messages with lower numbers are in the external archive
+	outcomes map[string]*outcome         // by archive ID
+	readable func(*message.Message) bool // nil: all messages are
 }
 
 // outcome is shared by all versions of a message.
@@ -92,13 +93,19 @@ func Among(ctx context.Context, owner string, list []message.Message) *View {
 		src: listSource{len(list), func(i int) *message.Message { return &list[i] }, find}}
 }
 
+// Within makes the view ignore the corrections that its reader may not read. readable may be nil.
+func (v *View) Within(readable func(*message.Message) bool) *View {
+	v.readable = readable
+	return v
+}
+
 // RoomHistory applies corrections to a room's messages, oldest first, and removes the retracted ones.
 // It scans the archive from the first of them on, so it is meant for recent messages.
-func RoomHistory(r fsm.Reader, room string, list []message.Message) (out []message.Message) {
+func RoomHistory(r fsm.Reader, room string, list []message.Message, readable func(*message.Message) bool) (out []message.Message) {
 	if len(list) == 0 {
 		return nil
 	}
-	v := new(Index).Archive(context.Background(), r, room, true)
+	v := new(Index).Archive(context.Background(), r, room, true).Within(readable)
 	for _, m := range list {
 		if v.Apply(&m) != Retracted {
 			out = append(out, m)
@@ -218,6 +225,9 @@ func (v *View) follow(c *conversation, first *header) *outcome {
 				take(v.aimedAt(c, h, id, c.amendments))
 			}
 		}
+	}
+	if v.readable != nil {
+		versions = slices.DeleteFunc(versions, func(h *header) bool { return h != first && !v.readable(new(v.src.byID(h.archiveID))) })
 	}
 	o.newest = slices.MaxFunc(versions, byPosition)
 	return o

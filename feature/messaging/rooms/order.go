@@ -183,7 +183,7 @@ func (f *Feature) spokenAfter(room jid.JID, after, before uint64) []message.Mess
 			list = append(list, m)
 		}
 	}
-	return revision.RoomHistory(log, room.String(), list)
+	return revision.RoomHistory(log, room.String(), list, nil)
 }
 
 // saidAgain is asSaid for a local occupant that has missed the message. A stamp of the room's own JID would mean history.

@@ -88,9 +88,13 @@ func (f *Feature) readPage(ctx context.Context, q message.Query) (page message.P
 }
 
 func writeMessages(b *stanza.Builder, room state.Room, messages []message.Message) {
+	name := room.Config.Name
+	if duties.IsConversation(room.JID) {
+		name = "" // it names the asker, who may be another user
+	}
 	for _, m := range messages {
 		if p, err := stanza.ParsePacket(m.XML); err == nil {
-			b.Open("room-message", userdata.NSAccess, "room", room.JID.String(), "name", room.Config.Name, "time", m.Time.UTC().Format(time.RFC3339))
+			b.Open("room-message", userdata.NSAccess, "room", room.JID.String(), "name", name, "time", m.Time.UTC().Format(time.RFC3339))
 			b.Embed(p).Close().Text("\n")
 		}
 	}

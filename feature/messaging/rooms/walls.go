@@ -27,14 +27,17 @@ func (r *room) walled(c *router.Ctx, who jid.JID, personal state.Affiliation) bo
 }
 
 // behindWall reports whether a list of members omits one for its reader. An owner can name a group as poster, and would
-// otherwise see the members that user search hides.
+// otherwise see the members that user search hides, and an asker the holder whom the duty hides.
 func (r *room) behindWall(c *router.Ctx, member string, reader jid.JID) bool {
-	if !r.f.r.BehindWall(reader) {
+	purpose := router.ShareRoom
+	if r.isConversation() {
+		purpose = router.SeeHolder
+	} else if !r.f.r.BehindWall(reader) {
 		return false
 	}
 
 	who, err := jid.Parse(member)
-	return err == nil && !r.f.r.May(reader, router.ShareRoom, who) && state.PersonOf(c.State(), r.jid, who).JID == state.ByGroup
+	return err == nil && !r.f.r.May(reader, purpose, who) && state.PersonOf(c.State(), r.jid, who).JID == state.ByGroup
 }
 
 // refuseForward refuses a forwarded message whose author an ethical wall separates from an occupant or an owner.

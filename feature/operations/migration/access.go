@@ -60,7 +60,7 @@ func (f *Feature) writeTables(_ context.Context, u *user.User, b *stanza.Builder
 	for _, r := range []fsm.Reader{f.r.State(), f.r.Messages()} {
 		for _, t := range r.(*fsm.Machine).Tables() {
 			p := t.Personal()
-			if p.Ends == "" || resumed != "" && t.Name() != resumed {
+			if p.Ends == "" || p.Access == fsm.Internal || resumed != "" && t.Name() != resumed {
 				continue
 			}
 			b.Open("table", userdata.NSAccess, "name", t.Name(), "deleted", string(p.Ends), "withheld", p.Access.Withheld)
@@ -116,9 +116,6 @@ func (f *Feature) writeRows(r fsm.Reader, t *fsm.Table, u *user.User, b *stanza.
 func ownerOf(control fsm.Reader, p fsm.Personal, row protoreflect.Message) string {
 	fields := row.Descriptor().Fields()
 	name := row.Get(fields.ByTextName(p.Field)).String()
-	if p.Ends != fsm.AfterPeriod {
-		return name
-	}
 	return compliance.PresentName(control, name, time.Unix(0, row.Get(fields.ByTextName("time")).Int()))
 }
 

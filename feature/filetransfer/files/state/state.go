@@ -40,9 +40,9 @@ var (
 )
 
 var (
-	files  = fsm.NewTable("files.files", fsm.ByField("owner", fsm.WithPurge, fsm.Shown(&filespb.Row{}))) // id → Row
-	owned  = fsm.NewTable("files.owned", fsm.ByKey(1, fsm.WithPurge, fsm.Internal))                      // owner, id → nothing
-	usages = fsm.NewTable("files.usages", fsm.ByKey(1, fsm.WithPurge, fsm.Internal))                     // owner, or "" for all → Usage
+	files  = fsm.NewTable("files.files", fsm.Naming(fsm.WithPurge, fsm.Exported))    // id → Row
+	owned  = fsm.NewTable("files.owned", fsm.ByKey(1, fsm.WithPurge, fsm.Internal))  // owner, id → nothing
+	usages = fsm.NewTable("files.usages", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)) // owner, or "" for all → Usage
 )
 
 // Files is the table of files, for who follows its changes (DecodeGone).

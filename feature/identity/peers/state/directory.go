@@ -29,9 +29,9 @@ const (
 var (
 	// UserTable maps a bucket and a JID to the IDs of the peers that list the JID, earliest first.
 	UserTable      = fsm.NewTable("peering.users", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
-	bucketTable    = fsm.NewTable("peering.buckets", fsm.Impersonal).Since(Since)                            // peer ID, bucket → digest
-	duplicateTable = fsm.NewTable("peering.duplicates", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since) // JID → empty
-	countTable     = fsm.NewTable("peering.counts", fsm.Impersonal).Since(Since)                             // peer ID → users; "" → duplicates
+	bucketTable    = fsm.NewTable("peering.buckets", fsm.Impersonal).Since(Since)                               // peer ID, bucket → digest
+	duplicateTable = fsm.NewTable("peering.duplicates", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since) // JID → empty
+	countTable     = fsm.NewTable("peering.counts", fsm.Impersonal).Since(Since)                                // peer ID → users; "" → duplicates
 )
 
 // Hash returns a JID's bucket and its term of that bucket's digest.

@@ -145,19 +145,22 @@ func (s *shelf) withinShare(prefix []byte) error {
 	return nil
 }
 
+// Contributions returns the holder, node and ID of each item that a user has published with others.
+func Contributions(r fsm.Reader, author string) (items [][]string) {
+	for _, key := range fsm.Keys(r, contributed, fsm.Prefix(author)) {
+		items = append(items, fsm.SplitKey(key)[1:])
+	}
+	return items
+}
+
 // withdraw removes what a user who is deleted published with others: the next one of that name has no part in it.
 func withdraw(tx *fsm.Tx, name string) {
-	var items [][]string
-	tx.Scan(contributed, fsm.Prefix(name), nil, func(k, _ []byte) bool {
-		items = append(items, fsm.SplitKey(k))
-		return true
-	})
-	for _, it := range items {
-		if s, err := existing(tx, opWithdraw, it[1], it[2]); err == nil {
+	for _, it := range Contributions(tx, name) {
+		if s, err := existing(tx, opWithdraw, it[0], it[1]); err == nil {
 			if s.service {
-				s.forgetAuthor(it[3])
+				s.forgetAuthor(it[2])
 			} else {
-				s.drop(it[3])
+				s.drop(it[2])
 			}
 			s.save()
 		}
