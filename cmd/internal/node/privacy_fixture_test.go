@@ -36,6 +36,7 @@ import (
 	transfer "muster/feature/operations/migration/state"
 	compliance "muster/feature/records/state"
 	callcontrol "muster/feature/telephony/callcontrol/state"
+	"muster/fsm/audit"
 	"muster/fsm/cluster"
 	"muster/fsm/token"
 	"muster/fsm/user"
@@ -51,7 +52,7 @@ var markerPattern = regexp.MustCompile(`zq~[a-z]{3,}`)
 var (
 	profileMarkers = strings.Fields(`zq~name zq~email zq~title zq~mobile zq~absence zq~mailbox zq~device zq~cucm zq~contact zq~report zq~list
 		zq~private zq~card zq~pep zq~prefs zq~taxi zq~config zq~nick zq~guest zq~service`)
-	hiddenMarkers       = strings.Fields("zq~override zq~push zq~token zq~dialog")            // an answer to a request for access omits them
+	hiddenMarkers       = strings.Fields("zq~override zq~push zq~token zq~dialog zq~audited") // an answer to a request for access omits them
 	ownMarkers          = strings.Fields("zq~note zq~imported")                               // only her archive has them
 	chatMarkers         = strings.Fields("zq~sent zq~received zq~whisper")                    // bob's archive has them too
 	roomMarkers         = strings.Fields("zq~posted zq~roomfile")                             // in labRoom
@@ -69,13 +70,14 @@ const (
 // markedLab is a lab in which lea has used everything. bob holds the duty and owns the room. carol is a bystander.
 type markedLab struct {
 	*lab
+	began        time.Time
 	conversation string
 	report       string            // the ID of a saved one
 	files        map[string]string // marker → path of the URL
 }
 
 func newMarkedLab(t *testing.T) *markedLab {
-	l := &markedLab{lab: newLab(t, "help-desk"), files: map[string]string{}}
+	l := &markedLab{lab: newLab(t, "help-desk"), began: time.Now(), files: map[string]string{}}
 	l.createUser("carol")
 	l.markProfile()
 	l.markClientData()
@@ -123,6 +125,7 @@ func (l *markedLab) markProfile() {
 	l.set("rooms.administrators", labUser.String())
 	l.seedAnnouncement()
 	name := labUser.String()
+	l.commit(audit.Entry(audit.Event{Operation: "user.details", Subject: name + " title=zq~audited"})) // as release 2.0 wrote it
 	l.commit(cluster.AssignEntry([]string{name}, l.Identity().NodeID), roster.ConnectEntry(labUser, jid.MustParse("bob@x.test"), false),
 		cucm.PeopleEntry([]string{name}, map[string]cucm.Person{name: {UUID: "1", UserID: "lea", Name: "zq~cucm"}}),
 		cucm.LinesEntry([]cucm.Holder{{Address: name, Lines: []cucm.Line{{Device: "SEP1", Description: "zq~device", Number: "8001"}}}}),

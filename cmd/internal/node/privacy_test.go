@@ -108,6 +108,8 @@ func (l *markedLab) checkDeclarations() {
 		l.t.Errorf("let lea use these kinds of entry in newMarkedLab, or give the reason in unmarkedKinds: %v", missing)
 	}
 
+	l.wantNone("new audit entries", found{}.add("audit.notes", fmt.Sprint(rows["audit.notes"])).among(profileMarkers))
+
 	answer := l.accessAnswer(labUser.String())
 	l.wantAll("the answer to her request for access", found{}.add("export", answer), accessMarkers)
 	l.contains("that answer", answer, "acknowledged=", "+15550100", "8001")
@@ -115,7 +117,7 @@ func (l *markedLab) checkDeclarations() {
 		l.t.Errorf("that answer has her credentials or another user's room message: %s", answer)
 	}
 	l.wantNone("carol's request for access", found{}.add("export", l.accessAnswer("carol@x.test")))
-	l.contains("the trace of her messages", l.admin("POST", "/messages/trace", `{"user":"lea@x.test","limit":100}`), labDuty)
+	l.contains("the trace of her messages", l.admin("POST", "/messages/trace", `{"user":"lea@x.test","limit":100}`), l.conversation)
 	shown, _ := l.callAs("room.show", operation.Reader, map[string]string{"room": l.conversation})
 	logged, err := l.callAs("file.log", operation.Auditor, struct{}{})
 	l.check(err)
@@ -188,11 +190,14 @@ func (l *markedLab) checkErasure() {
 
 func (l *markedLab) purge() { l.operate("user.purge", `{"user":"lea@x.test","delete":true}`) }
 
+// passFirstHour lets the hourly jobs run once.
+func (l *markedLab) passFirstHour() { time.Sleep(time.Until(l.began.Add(62 * time.Minute))) }
+
 // expireMessages makes all messages older than archive.max_age, and waits until they are deleted.
 func (l *markedLab) expireMessages() {
 	l.set("retention.grace", "0")
 	l.set("archive.max_age", "1h")
-	time.Sleep(time.Hour)
+	l.passFirstHour()
 	l.awaitEnd("after their retention period, the messages", func() found {
 		f := found{}
 		for _, table := range []string{"message.messages", "message.past"} {
@@ -243,6 +248,8 @@ func (l *markedLab) checkRecording() {
 }
 
 func (l *markedLab) checkRetention() {
+	l.passFirstHour()
+	l.contains("her acknowledgement of a corrected message", l.accessAnswer(labUser.String()), "acknowledged=")
 	l.expireMessages()
 	l.awaitEnd("after their retention period, the downloads", l.downloads)
 	l.awaitEnd("after their retention period, the acknowledgements", l.acknowledgements)
