@@ -48,20 +48,20 @@ func (f *Feature) scheduleErasedMessages(reg *router.Registry) {
 			return nil
 		},
 		Step: func(ctx context.Context) (bool, error) {
-			began := time.Now()
-			if began.Before(resumes) {
+			if time.Now().Before(resumes) {
 				return false, nil
 			}
-			err := f.endUnused(ctx, examined, logErasure.Wake)
-			if took := time.Since(began); took > longScan {
-				resumes = began.Add(tendShare * took)
+			var scanned time.Duration
+			err := f.endUnused(ctx, examined, logErasure.Wake, &scanned)
+			if err == nil && scanned > longScan {
+				resumes = time.Now().Add(tendShare * scanned)
 			}
 			return false, err
 		}})
 }
 
 // endUnused withdraws the files whose last message is erased. expire deletes them unless a record or a legal hold needs them.
-func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64, ended jobs.Signal) error {
+func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64, ended jobs.Signal, scanned *time.Duration) error {
 	if f.r.Messages() == nil {
 		return nil
 	}
@@ -82,7 +82,7 @@ func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64, end
 		}
 	}
 
-	unused, err := f.unused(ctx, slices.Sorted(maps.Keys(changed)), links)
+	unused, err := f.unused(ctx, slices.Sorted(maps.Keys(changed)), links, scanned)
 	if err != nil {
 		return err
 	}
@@ -105,8 +105,9 @@ func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64, end
 	return nil
 }
 
-// unused returns those of the files that no message has, or may have, in this cluster or a peer.
-func (f *Feature) unused(ctx context.Context, ids []string, links map[string][]message.ErasedLink) ([]string, error) {
+// unused returns those of the files that no message has, or may have, in this cluster or a peer. It sets scanned to
+// the duration of the search in this cluster.
+func (f *Feature) unused(ctx context.Context, ids []string, links map[string][]message.ErasedLink, scanned *time.Duration) ([]string, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
@@ -127,7 +128,9 @@ func (f *Feature) unused(ctx context.Context, ids []string, links map[string][]m
 		}
 	}
 
+	began := time.Now()
 	stored, err := f.usesAnywhere(ctx, files)
+	*scanned = time.Since(began)
 	if err != nil {
 		return nil, err
 	}
