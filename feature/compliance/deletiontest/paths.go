@@ -48,7 +48,7 @@ func Paths() []Path {
 		{Nodes, "moving all users to a peer", "peering/move/protection.go:checkProtection " + purge},
 		{Nodes, "destroying all rooms", "messaging/rooms/destroy.go:purge messaging/rooms/destroy.go:sweep messaging/rooms/group_chats.go:expired"},
 		{Nodes, "erasing the askers of a duty", "messaging/rooms/ownerless.go:keepsConversation records/ownerless/ownerless.go:Accounts"},
-		{Nodes, "erasing the messages of all files", "filetransfer/files/erased_messages.go:endUnused"},
+		{Nodes, "erasing the messages of all files", "filetransfer/files/erased_messages.go:step"},
 		{Nodes, "files.expiry", "filetransfer/files/deletion.go:expire filetransfer/files/deletion.go:newDeletion filetransfer/files/deletion.go:add filetransfer/files/deletion.go:decide filetransfer/files/deletion.go:commit filetransfer/files/peer_claims.go:answerClaims"},
 		{Nodes, "deleting all files", "filetransfer/files/operations.go:opDelete"},
 		{Nodes, "the end of a quarantine", "filetransfer/files/content_scan.go:dropRefused"},

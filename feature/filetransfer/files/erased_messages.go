@@ -32,38 +32,35 @@ const (
 // uploadTimes has the upload time of files by their public ID. It is the request of linkedMethod.
 type uploadTimes map[string]time.Time
 
+// erasedMessagesJob ends the files of erased messages.
+type erasedMessagesJob struct {
+	f        *Feature
+	ended    jobs.Signal       // wakes the erasure of the transfer log
+	examined map[string]uint64 // download key → ErasedLink.Erased when the file was found in use
+	resumes  time.Time         // after a long scan, as archive.max_bytes would otherwise cause one after another
+}
+
 func (f *Feature) scheduleErasedMessages(reg *router.Registry) {
-	wake := jobs.NewSignal()
+	job, wake := &erasedMessagesJob{f: f, ended: jobs.NewSignal()}, jobs.NewSignal()
 	reg.Watch(message.ErasedLinks, func(fsm.Change) { wake.Send() })
 
 	logErasure := ownerless.Job("files/log-erasure", f.r, f, user.ErasedTable)
-	logErasure.Wake = jobs.NewSignal()
+	logErasure.Wake = job.ended
 	reg.Schedule(logErasure)
-
-	var resumes time.Time          // after a long scan, as archive.max_bytes would otherwise cause one after another
-	var examined map[string]uint64 // download key → ErasedLink.Erased when the file was found in use
 	reg.Schedule(router.Job{Name: "files/erased-messages", Every: time.Hour, MaxRetry: time.Hour, Paced: true, AfterRestore: true, Wake: wake,
-		Begin: func() func() {
-			examined = map[string]uint64{}
-			return nil
-		},
-		Step: func(ctx context.Context) (bool, error) {
-			if time.Now().Before(resumes) {
-				return false, nil
-			}
-			var scanned time.Duration
-			err := f.endUnused(ctx, examined, logErasure.Wake, &scanned)
-			if err == nil && scanned > longScan {
-				resumes = time.Now().Add(tendShare * scanned)
-			}
-			return false, err
-		}})
+		Begin: job.begin, Step: job.step})
 }
 
-// endUnused withdraws the files whose last message is erased. expire deletes them unless a record or a legal hold needs them.
-func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64, ended jobs.Signal, scanned *time.Duration) error {
-	if f.r.Messages() == nil {
-		return nil
+func (j *erasedMessagesJob) begin() func() {
+	j.examined = map[string]uint64{}
+	return nil
+}
+
+// step withdraws the files whose last message is erased. expire deletes them unless a record or a legal hold needs them.
+func (j *erasedMessagesJob) step(ctx context.Context) (more bool, err error) {
+	f := j.f
+	if f.r.Messages() == nil || time.Now().Before(j.resumes) {
+		return false, nil
 	}
 
 	links, changed := message.ErasedLinksByFile(f.r.Messages()), map[string]uint64{}
@@ -74,40 +71,49 @@ func (f *Feature) endUnused(ctx context.Context, examined map[string]uint64, end
 			latest = max(latest, link.Erased)
 		}
 
-		if file, exists := state.Get(f.r.State(), id); !exists || file.Orphan {
+		if hasEnded(f.r.State(), id) {
 			gone = append(gone, id)
-			delete(examined, id)
-		} else if examined[id] != latest {
+			delete(j.examined, id)
+		} else if j.examined[id] != latest {
 			changed[id] = latest
 		}
 	}
 
-	unused, err := f.unused(ctx, slices.Sorted(maps.Keys(changed)), links, scanned)
+	ids, began := slices.Sorted(maps.Keys(changed)), time.Now()
+	files, err := f.unusedHere(ctx, ids, links)
 	if err != nil {
-		return err
+		return false, err
 	}
+	scanned := time.Since(began) // without the wait for peers
+	if err := f.dropLinkedOnPeers(ctx, files); err != nil {
+		return false, err
+	}
+	unused := slices.DeleteFunc(ids, func(id string) bool { return files[fileid.Public(id)].IsZero() })
+
 	ending := f.newDeletion()
 	ending.withdraw = unused
 	if err := ending.commit(ctx); err != nil {
-		return err
+		return false, err
 	}
-	maps.Copy(examined, changed)
+	maps.Copy(j.examined, changed)
 	if len(unused) > 0 {
-		ended.Send()
+		j.ended.Send()
 	}
 
 	slices.Sort(gone)
 	for some := range slices.Chunk(append(gone, unused...), message.MaxSweep) {
 		if _, err := f.r.MessageLog().Propose(ctx, message.ForgetLinksEntry(some)); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	if scanned > longScan {
+		j.resumes = time.Now().Add(tendShare * scanned)
+	}
+	return false, nil
 }
 
-// unused returns those of the files that no message has, or may have, in this cluster or a peer. It sets scanned to
-// the duration of the search in this cluster.
-func (f *Feature) unused(ctx context.Context, ids []string, links map[string][]message.ErasedLink, scanned *time.Duration) ([]string, error) {
+// unusedHere returns those of the files that no message of this cluster has, or may have.
+func (f *Feature) unusedHere(ctx context.Context, ids []string, links map[string][]message.ErasedLink) (uploadTimes, error) {
 	if len(ids) == 0 {
 		return nil, nil
 	}
@@ -128,9 +134,7 @@ func (f *Feature) unused(ctx context.Context, ids []string, links map[string][]m
 		}
 	}
 
-	began := time.Now()
 	stored, err := f.usesAnywhere(ctx, files)
-	*scanned = time.Since(began)
 	if err != nil {
 		return nil, err
 	}
@@ -149,11 +153,7 @@ func (f *Feature) unused(ctx context.Context, ids []string, links map[string][]m
 			delete(files, public)
 		}
 	}
-
-	if err := f.dropLinkedOnPeers(ctx, files); err != nil {
-		return nil, err
-	}
-	return slices.DeleteFunc(ids, func(id string) bool { return files[fileid.Public(id)].IsZero() }), nil
+	return files, nil
 }
 
 // isFromOwner reports whether the uploader has sent an erased message. Whoever else knows a URL cannot end its file.
