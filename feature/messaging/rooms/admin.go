@@ -101,7 +101,7 @@ func (r *room) list(c *router.Ctx, iq *stanza.Packet, item *stanza.Element) {
 		}
 		writeName := r.nameWriter(c, iq)
 		for _, p := range r.people(c) {
-			if p.Affiliation == is && !r.behindWall(c, p.JID, iq.From) {
+			if p.Affiliation == is && !r.hidesMember(c, p.JID, iq.From) {
 				b.Open("item", "", "affiliation", name, "jid", p.JID, "nick", p.Nick)
 				if p.Reason != "" {
 					b.TextElement("reason", "", p.Reason)

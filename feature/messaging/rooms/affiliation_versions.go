@@ -54,7 +54,7 @@ func (r *room) sendLists(c *router.Ctx, s *seat, since string) {
 	}
 	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Raw(versionElement("", r.version(c)))
 	for _, p := range r.people(c) {
-		if r.mayRead(s.who, p.Affiliation) && !r.behindWall(c, p.JID, s.jid) {
+		if r.mayRead(s.who, p.Affiliation) && !r.hidesMember(c, p.JID, s.jid) {
 			b.Leaf("item", "", "jid", p.JID, "affiliation", p.Affiliation.String())
 		}
 	}
@@ -85,7 +85,7 @@ func (r *room) listsChanged(c *router.Ctx, p state.Person) {
 	var to []*seat
 	for _, o := range r.occupants {
 		for _, s := range o.seats {
-			if s.lists && r.mayRead(o, max(p.Affiliation, state.Member)) && !r.behindWall(c, p.JID, s.jid) {
+			if s.lists && r.mayRead(o, max(p.Affiliation, state.Member)) && !r.hidesMember(c, p.JID, s.jid) {
 				to = append(to, s)
 			}
 		}

@@ -26,9 +26,9 @@ func (r *room) walled(c *router.Ctx, who jid.JID, personal state.Affiliation) bo
 	return personal != state.Owner && slices.ContainsFunc(x.owners, func(owner jid.JID) bool { return !r.f.r.May(who, router.ShareRoom, owner) })
 }
 
-// behindWall reports whether a list of members omits one for its reader. An owner can name a group as poster, and would
+// hidesMember reports whether a list of members omits one for its reader. An owner can name a group as poster, and would
 // otherwise see the members that user search hides, and an asker the holder whom the duty hides.
-func (r *room) behindWall(c *router.Ctx, member string, reader jid.JID) bool {
+func (r *room) hidesMember(c *router.Ctx, member string, reader jid.JID) bool {
 	purpose := router.ShareRoom
 	if r.isConversation() {
 		purpose = router.SeeHolder
