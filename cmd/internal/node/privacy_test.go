@@ -119,10 +119,11 @@ func (l *markedLab) checkDeclarations() {
 	l.wantNone("carol's request for access", found{}.add("export", l.accessAnswer("carol@x.test")))
 	l.contains("the trace of her messages", l.admin("POST", "/messages/trace", `{"user":"lea@x.test","limit":100}`), l.conversation)
 	shown, _ := l.callAs("room.show", operation.Reader, map[string]string{"room": l.conversation})
+	l.wantNone("a reader's answers", found{}.add("room.show", shown))
 	logged, err := l.callAs("file.log", operation.Auditor, struct{}{})
 	l.check(err)
 	l.contains("an auditor's file log", logged, "zq~roomfile")
-	l.wantNone("an auditor's answers", found{}.add("room.show", shown).add("file.log", logged).among([]string{"zq~name", "zq~dutyfile"}))
+	l.wantNone("an auditor's answers", found{}.add("file.log", logged).among([]string{"zq~name", "zq~dutyfile"}))
 }
 
 // leftByPurge maps the markers that a purge leaves to the words with which docs/operator/retention.md lists them.
@@ -145,8 +146,12 @@ func (l *markedLab) checkPurge() {
 	l.purge()
 	l.awaitEnd("after the purge, the stores", func() found {
 		f := l.stored()
-		for _, marker := range left { // only messages and items have them
-			if f[marker] = slices.DeleteFunc(f[marker], func(place string) bool { return place == "message.messages" || place == "pubsub.items" }); len(f[marker]) == 0 {
+		for _, marker := range left {
+			allowed := "message.messages"
+			if marker == "zq~service" {
+				allowed = "pubsub.items"
+			}
+			if f[marker] = slices.DeleteFunc(f[marker], func(place string) bool { return place == allowed }); len(f[marker]) == 0 {
 				delete(f, marker)
 			}
 		}
@@ -177,9 +182,9 @@ func (l *markedLab) checkPurge() {
 // checkErasure erases the account as the end of account.deleted_retention does, which leaves her files to their recipients.
 func (l *markedLab) checkErasure() {
 	l.https("GET", l.files["zq~dutyfile"], "")
-	time.Sleep(10 * time.Second)
+	time.Sleep(10 * time.Second) // the transfer log gathers its events
 	l.commit(user.EraseEntry(labUser.String()))
-	time.Sleep(5 * time.Minute)
+	time.Sleep(5 * time.Minute) // a limit: the erasure must not wait for a periodic run
 	l.wantNone("after the erasure, the stores", l.stored().among(conversationMarkers))
 	l.wantAll("after the erasure, the downloads", l.downloads(), []string{"zq~chatfile", "zq~roomfile"})
 	id := fileid.Public(strings.Split(l.files["zq~dutyfile"], "/")[2])

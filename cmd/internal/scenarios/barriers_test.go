@@ -84,7 +84,7 @@ func TestDutyHidesHolderFromBlockedWatcher(t *testing.T) {
 		const members = "<query xmlns='http://jabber.org/protocol/muc#admin'><item affiliation='member'/></query>"
 		m.ask("alice", "first")
 		m.has(m.iq("alice", "get", members), at("bob"))
-		m.send("bob", "<iq type='set' id='b'><block xmlns='urn:xmpp:blocking'><item jid='%s'/></block></iq>", at("alice"))
+		m.blockJID("bob", at("alice"))
 		m.lacks(m.iq("alice", "get", members), at("bob"))
 	})
 
