@@ -26,7 +26,7 @@ func TestUnrecordedMessagesStayAGap(t *testing.T) {
 	for name, remove := range map[string][]*log.Entry{
 		"stored":  nil,
 		"expired": {message.TrimEntry(all)},
-		"purged":  {message.PurgeEntry(alice, all)},
+		"purged":  {message.PurgeEntry(alice, all, false)},
 		"moved":   {state.CursorEntry("db", all), message.MoveEntry(all, 0)},
 	} {
 		for sent, want := range map[int][]string{1: {"recording-off"}, 3: nil} {

@@ -18,7 +18,7 @@ var previews = []string{"compliance/preview.go:expiringRecords", "filetransfer/f
 // TestDeletionsAskTheGuard finds a way of deleting that deletiontest does not list, and one that no longer consults compliance/state.Guard.
 func TestDeletionsAskTheGuard(t *testing.T) {
 	deletes := map[string]*regexp.Regexp{
-		"":                             regexp.MustCompile(`\b(Trim|TrimPast|TrimDelivered|PurgePast|PurgeAccount|PurgeRoom|message\.Purge|compliance\.Drop|compliance\.Expire)Entry\b|MoveEntry\([a-z]`),
+		"":                             regexp.MustCompile(`\b(Trim|TrimPast|TrimDelivered|PurgePast|PurgeAccount|message\.Purge|compliance\.Drop|compliance\.Expire)Entry\b|MoveEntry\([a-z]`),
 		"feature/compliance/":          regexp.MustCompile(`state\.(Expire|Drop)Entry`),
 		"feature/filetransfer/files/":  regexp.MustCompile(`state\.(Remove|Withdraw)Entry|b\.Sweep\(|func .*expireOrphans`),
 		"feature/messaging/message/":   regexp.MustCompile(`state\.PurgeEntry`),

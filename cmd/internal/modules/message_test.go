@@ -52,7 +52,7 @@ var messageGenerators = []func(*rapid.T) *log.Entry{
 			Requested: int64(node(rt)), After: int64(node(rt)) - 2, Local: node(rt) == 1})
 	},
 	func(rt *rapid.T) *log.Entry { return message.TrimEntry(number(rt)) },
-	func(rt *rapid.T) *log.Entry { return message.PurgeEntry(who(rt).String(), number(rt)) },
+	func(rt *rapid.T) *log.Entry { return message.PurgeEntry(who(rt).String(), number(rt), false) },
 	func(rt *rapid.T) *log.Entry {
 		return message.PastEntry(message.Past{Owner: who(rt).String(), Other: who(rt).String(), Sent: yes(rt), ID: fmt.Sprint(rapid.IntRange(0, 5).Draw(rt, "id")),
 			Time: fsmtest.Start.Add(time.Duration(rapid.IntRange(-100, 100).Draw(rt, "past")) * time.Second), XML: []byte("<message/>")})

@@ -381,7 +381,7 @@ func testEdits(t *testing.T, r *rig) {
 	}
 
 	for _, owner := range []string{alice, lobby} {
-		r.apply(message.PurgeEntry(owner, message.Last(r.messages)+1))
+		r.apply(message.PurgeEntry(owner, message.Last(r.messages)+1, false))
 		r.wantArchive(owner, "")
 		r.drain()
 		r.wantArchive(owner, "")

@@ -39,7 +39,7 @@ var deletionPaths = []struct {
 	{"postgresql.local_retention", func(r *rig) { r.moveAll() }, "plain recorded held-plain held-recorded ruled recent"},
 	{"deleting all users", func(r *rig) {
 		for _, owner := range []string{alice, bob, carol} {
-			r.apply(message.PurgeEntry(owner, message.Last(r.messages)+1))
+			r.apply(message.PurgeEntry(owner, message.Last(r.messages)+1, false))
 		}
 	}, "recorded held-plain held-recorded ruled recent"},
 }

@@ -112,7 +112,7 @@ func testHoldOnConversations(t *testing.T, r *rig) {
 
 	// The room is destroyed before the database has secured the hold.
 	r.change(compliance.PlaceEntry("duty", "", carol, []string{desk}))
-	r.apply(message.PurgeEntry(r.conversation(d, carol), message.Last(r.messages)+1))
+	r.apply(message.PurgeEntry(r.conversation(d, carol), message.Last(r.messages)+1, false))
 	r.drain()
 	r.wantFound(compliance.Query{}, file+" hers")
 }

@@ -36,7 +36,7 @@ func testRenameTags(t *testing.T, r *rig) {
 		retract(own[i], own[i] != "plain")
 		then()
 	}
-	r.apply(message.PurgeEntry(bob, message.Last(r.messages)+1))
+	r.apply(message.PurgeEntry(bob, message.Last(r.messages)+1, false))
 	r.apply(log.New(log.MessageRename, &messagepb.Rename{From: carol, To: bob, Owner: carol, Time: r.now.UnixNano(), Tag: "next", TagDomains: []string{"example.com"}})) // as release 1.6 writes it
 
 	for _, export := range []func(){r.drain, r.moveAll} {

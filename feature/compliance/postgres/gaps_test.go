@@ -118,7 +118,7 @@ func testPurgeIsNoRollback(t *testing.T, r *rig) {
 	r.log = cursorless{}
 	r.drain()
 	r.log = r
-	r.apply(message.PurgeEntry(carol, message.Last(r.messages)+1))
+	r.apply(message.PurgeEntry(carol, message.Last(r.messages)+1, false))
 	r.drain()
 	r.wantGaps()
 }

@@ -91,7 +91,7 @@ func testRecoversOwners(t *testing.T, r *rig) {
 	id := r.wantArchive(bob, "moved note local unexported")[1].ID(bob)
 	next := r.backup("c-2")
 	r.provision(user.EraseEntry(bob), rooms.DestroyEntry(jid.MustParse(lobby)))
-	r.apply(message.PurgeEntry(lobby, message.Last(r.messages)+1))
+	r.apply(message.PurgeEntry(lobby, message.Last(r.messages)+1, false))
 	r.provision(hire(bob))
 	r.put(chat(alice, bob, "successor", false))
 	r.moveAll()

@@ -121,7 +121,7 @@ func (r *room) sweep(c *router.Ctx, before uint64, keepFiles, imported bool, don
 		done(c, nil)
 		return
 	}
-	entry := message.PurgeRoomEntry(r.jid.String(), before, keepFiles)
+	entry := message.PurgeEntry(r.jid.String(), before, keepFiles)
 	if imported {
 		entry = message.PurgePastEntry(r.jid.String(), before, time.Time{})
 	}

@@ -169,7 +169,7 @@ func (w *world) actions() map[string]func(*rapid.T) {
 		"delete": func(t *rapid.T) {
 			owner, n := someJID.Draw(t, "owner"), w.someNumber(t)
 			w.apply(rapid.SampledFrom([]*log.Entry{
-				message.TrimEntry(n), message.PurgeEntry(owner, n), message.PurgePastEntry(owner, n, time.Time{}),
+				message.TrimEntry(n), message.PurgeEntry(owner, n, false), message.PurgePastEntry(owner, n, time.Time{}),
 				message.TrimPastEntry(w.someTime(t)), records.ExpireEntry([]uint64{n, n + 1, n + 2}),
 			}).Draw(t, "deletion"))
 

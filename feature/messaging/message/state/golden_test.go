@@ -37,7 +37,7 @@ func TestGolden(t *testing.T) {
 			Progress: []*messagepb.Progress{{Session: 77, Confirmed: 4, Cursor: second}}})),
 		goldentest.Record(state.ForgetEntry(state.Ended{Session: 77}, state.Ended{Session: 78})),
 		goldentest.Record(state.TrimEntry(second)),
-		goldentest.Record(state.PurgeEntry(alice.String(), 3<<12)),
+		goldentest.Record(state.PurgeEntry(alice.String(), 3<<12, false)),
 		goldentest.Setup(cluster.MessageVersionEntry(2)),
 		goldentest.Setup(cluster.MessageVersionEntry(3)),
 		goldentest.Record(state.PastEntry(state.Past{Owner: alice.String(), Other: bob.String(), Sent: true, ID: "1600000000000000", Time: fsmtest.Start.Add(-time.Hour),

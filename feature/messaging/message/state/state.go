@@ -206,14 +206,9 @@ func TrimDeliveredEntry(numbers []uint64) *log.Entry {
 }
 
 // PurgeEntry removes an owner's messages below a number, MaxSweep at the most,
-// from archive and offline queue. The result is 1 byte: whether there are more.
-func PurgeEntry(owner string, before uint64) *log.Entry {
-	return log.New(log.MessagePurge, &messagepb.Purge{Owner: owner, Before: before, Most: MaxSweep})
-}
-
-// PurgeRoomEntry is PurgeEntry for a room. With keepFiles, it adds nothing to ErasedLinks.
-func PurgeRoomEntry(room string, before uint64, keepFiles bool) *log.Entry {
-	return log.New(log.MessagePurge, &messagepb.Purge{Owner: room, Before: before, Most: MaxSweep, KeepFiles: keepFiles})
+// from archive and offline queue. With keepFiles, it adds nothing to ErasedLinks. The result is 1 byte: whether there are more.
+func PurgeEntry(owner string, before uint64, keepFiles bool) *log.Entry {
+	return log.New(log.MessagePurge, &messagepb.Purge{Owner: owner, Before: before, Most: MaxSweep, KeepFiles: keepFiles})
 }
 
 // PurgeAccountEntry is PurgeEntry with the options of a tombstone, KeepQueue and Final.

@@ -148,7 +148,7 @@ func TestMessageToOneself(t *testing.T) {
 			}
 			r.Must(state.TakenEntry([]state.Taken{{Owner: alice, Numbers: []uint64{n}}}, nil))
 			r.want("archive when it was taken", r.archive(alice), n)
-			r.Must(state.PurgeEntry(alice, n+1))
+			r.Must(state.PurgeEntry(alice, n+1, false))
 			if left := r.rows("message."); len(left) > 0 {
 				t.Errorf("left after the purge: %q", left)
 			}
@@ -363,7 +363,7 @@ func TestPurge(t *testing.T) {
 	others, _ := r.put(state.Put{KeepSent: true, Limit: 9}) // waits for bob
 	foreign, _ := r.put(state.Put{From: bob, To: carol})
 	later, _ := r.put(state.Put{KeepSent: true, KeepReceived: true, From: bob, To: alice, Limit: 9})
-	if value := r.Must(state.PurgeEntry(alice, later)).Value; state.More(value) {
+	if value := r.Must(state.PurgeEntry(alice, later, false)).Value; state.More(value) {
 		t.Error("more, although all is done")
 	}
 	r.want("alice's archive", r.archive(alice), later)
@@ -375,10 +375,10 @@ func TestPurge(t *testing.T) {
 	if _, ok := state.ByNumber(r.M, waiting); ok {
 		t.Error("a message that nobody has any more is still there")
 	}
-	r.Must(state.PurgeEntry(alice, later+1))
+	r.Must(state.PurgeEntry(alice, later+1, false))
 	r.want("alice's archive", r.archive(alice))
 	for _, owner := range []string{bob, carol} {
-		r.Must(state.PurgeEntry(owner, later+1))
+		r.Must(state.PurgeEntry(owner, later+1, false))
 	}
 	if left := r.rows("message."); len(left) > 0 {
 		t.Errorf("left after all were purged: %q", left)
@@ -406,7 +406,7 @@ func TestLastReference(t *testing.T) {
 			r.put(state.Put{Limit: 9, KeepSent: true}) // waits longer
 			n, _ := r.put(tc.put)
 			for _, owner := range tc.before {
-				r.Must(state.PurgeEntry(owner, n+1))
+				r.Must(state.PurgeEntry(owner, n+1, false))
 			}
 			if _, ok := state.ByNumber(r.M, n); !ok {
 				t.Fatal("the message is gone while it waits")
@@ -435,7 +435,7 @@ func TestPurgeInSteps(t *testing.T) {
 		last, _ = r.put(state.Put{KeepReceived: true, Limit: 1000})
 	}
 	steps := 1
-	for ; state.More(r.Must(state.PurgeEntry(bob, last+1)).Value); steps++ {
+	for ; state.More(r.Must(state.PurgeEntry(bob, last+1, false)).Value); steps++ {
 		for _, n := range state.Queue(r.M, bob) {
 			if _, ok := state.ByNumber(r.M, n); !ok {
 				t.Fatalf("message %d waits and is gone", n)
@@ -538,8 +538,8 @@ func TestChanges(t *testing.T) {
 		t.Errorf("the change shows %+v", seen)
 	}
 	for _, e := range []*log.Entry{
-		state.PurgeEntry(bob, n+1),   // does not touch it but for the offline queue
-		state.PurgeEntry(alice, n+1), // removes it
+		state.PurgeEntry(bob, n+1, false),   // does not touch it but for the offline queue
+		state.PurgeEntry(alice, n+1, false), // removes it
 	} {
 		seen = nil
 		r.Must(e)
