@@ -9,6 +9,7 @@ import (
 	"muster/auth/sasl"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/process/pause"
 )
 
 // Lock-out. What is counted first is an account and an address together: an old phone, or who guesses, holds
@@ -25,10 +26,11 @@ var (
 const (
 	maxWait      = 15 * time.Minute // that anybody waits for the next try
 	chargeMemory = 24 * time.Hour   // for which an account that fails again is not another one to its address
-	tarpitFirst  = time.Second      // by which failures of an account that is guessed from everywhere are answered late,
-	tarpitMost   = 30 * time.Second // doubling up to this
 	maxTallies   = 65_536           // of each of the three ledgers, about 20 MiB; the oldest go first
 )
+
+// tarpit delays the response to a failed login of an account that is guessed from everywhere.
+var tarpit = pause.Backoff{First: time.Second, Max: 30 * time.Second}
 
 // guard keeps who guesses passwords away. It is of this node, and survives a restart of the service.
 type guard struct {
@@ -113,7 +115,7 @@ func (g *guard) failed(account, peer string, secret uint64, shared bool) (wait t
 	}
 	t := g.accounts.fail(account, "", now)
 	if over := t.count - accountsAllowance.burst; over > 0 {
-		wait = min(tarpitFirst<<min(over-1, 10), tarpitMost)
+		wait = tarpit.Delay(over)
 	}
 	return wait, pairHeld, addressHeld
 }

@@ -129,7 +129,7 @@ func TestOneAccountFromManyAddresses(t *testing.T) {
 	for i := range accountsAllowance.burst + 8 {
 		wait, _, _ = g.failed("alice", fmt.Sprint("attacker", i), 0, false)
 	}
-	if wait != tarpitMost {
+	if wait != tarpit.Max {
 		t.Errorf("the last guess is answered after %v", wait)
 	}
 	if g.holds("alice", "office") || g.holds("alice", "hotel") {

@@ -293,8 +293,8 @@ func (r *Runner) failed(u *unit, err error) {
 	if !u.started.IsZero() && time.Since(u.started) > r.opts.Timing.RetryMax {
 		u.failures = 0 // reset the backoff: the last successful start was long ago
 	}
-	delay := min(r.opts.Timing.Retry<<min(u.failures, 16), r.opts.Timing.RetryMax)
 	u.failures++
+	delay := pause.Backoff{First: r.opts.Timing.Retry, Max: r.opts.Timing.RetryMax}.Delay(u.failures)
 	u.state, u.failure, u.retryAt = Stopped, err.Error(), time.Now().Add(delay)
 	u.show(Starting, "failed: "+u.failure)
 	r.opts.Logger.Error("service_failed", "service", u.svc.Name(), "error", err, "retry_in", delay)

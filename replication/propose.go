@@ -186,7 +186,8 @@ const electionGrace = 3 * time.Second
 // Timing.NoQuorum, or electionGrace after the last leader contact if that is later.
 func (g *Group) retry(ctx context.Context, op string, try func(context.Context) error) error {
 	giveUp := time.Now().Add(g.cfg.Timing.NoQuorum)
-	for backoff := firstBackoff; ; backoff = min(2*backoff, maxBackoff) {
+	backoff := pause.Backoff{First: firstBackoff, Max: maxBackoff}
+	for failures := 1; ; failures++ {
 		newLeader := g.leaderChanged()
 		step, cancel := context.WithTimeout(ctx, max(time.Until(giveUp), g.cfg.Timing.NoQuorum/4))
 		err := try(step)
@@ -208,11 +209,11 @@ func (g *Group) retry(ctx context.Context, op string, try func(context.Context) 
 		case !time.Now().Before(giveUp) && !g.hasLeaderContact():
 			return noQuorum(op, err)
 		}
-		t := time.NewTimer(backoff)
+		t := time.NewTimer(backoff.Delay(failures))
 		select {
 		case <-t.C:
 		case <-newLeader:
-			backoff = firstBackoff / 2
+			failures = 0
 		case <-ctx.Done():
 		case <-g.ctx.Done():
 		}

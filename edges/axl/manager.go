@@ -9,6 +9,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 )
 
 // Account says how a call manager is reached.
@@ -39,7 +40,7 @@ func newManager(account func() Account, secret func() (string, error), hint stri
 func (m *Manager) Track(hub *outside.Hub, name string, current func() outside.Config) *Manager {
 	m.hub = hub
 	m.system = hub.System(outside.Spec{Name: strings.TrimSuffix("cucm-"+name, "-"), Test: "muster test cucm", Config: current,
-		Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second}, OwnAlarm: true})
+		Backoff: pause.Backoff{First: 2 * time.Second, Max: 30 * time.Second}, OwnAlarm: true})
 	return m
 }
 

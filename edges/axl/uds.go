@@ -17,6 +17,7 @@ import (
 	"muster/internal/model/cucm"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 )
 
 const (
@@ -59,7 +60,7 @@ func NewUDS(hub *outside.Hub, name string, current func() *Manager) *UDS {
 
 	u.system = hub.System(outside.Spec{
 		Name: strings.TrimSuffix("uds-"+name, "-"), Test: "muster test cucm", Config: u.config, Eager: true,
-		Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second},
+		Backoff: pause.Backoff{First: 2 * time.Second, Max: 30 * time.Second},
 	})
 	return u
 }

@@ -21,6 +21,7 @@ import (
 	"muster/internal/model/freebusy"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/monitor"
 )
 
@@ -102,7 +103,7 @@ type teller interface {
 func New(live *config.Live, hub *outside.Hub, secret func() (string, error)) *Client {
 	c := &Client{live: live, hub: hub, secret: secret}
 	c.system = hub.System(outside.Spec{Name: "calendar", Test: "muster test calendar", OwnAlarm: true, Config: c.config,
-		Backoff: outside.Backoff{First: 5 * time.Second, Max: 2 * time.Minute}})
+		Backoff: pause.Backoff{First: 5 * time.Second, Max: 2 * time.Minute}})
 	return c
 }
 

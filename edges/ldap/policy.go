@@ -13,6 +13,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 )
 
 // What users are told.
@@ -24,7 +25,7 @@ const (
 // spec declares the directory to the failure policy. The watch ends a backoff early.
 func (d *Directory) spec() outside.Spec {
 	return outside.Spec{Name: "ldap", Test: "muster test ldap", OwnAlarm: true, PerNode: true,
-		Backoff: outside.Backoff{First: 10 * time.Second, Max: time.Minute},
+		Backoff: pause.Backoff{First: 10 * time.Second, Max: time.Minute},
 		Config: func() outside.Config {
 			p, c := d.plan(), outside.Config{MaxAge: 4 * watchPause}
 			for _, s := range p.servers {

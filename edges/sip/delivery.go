@@ -10,6 +10,7 @@ import (
 	"muster/edges/sip/im"
 	"muster/edges/sip/stack"
 	"muster/edges/sip/wire"
+	"muster/internal/process/pause"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -152,7 +153,7 @@ func (c *client) retryLater(retryAfter time.Duration) {
 		return
 	}
 	defer c.mu.Unlock()
-	backoff := min(firstRetry<<min(max(c.out.failures-1, 0), 8), longestRetry)
+	backoff := pause.Backoff{First: firstRetry, Max: longestRetry}.Delay(c.out.failures)
 	c.out.retry = time.AfterFunc(max(backoff, retryAfter), func() { c.s.jobs.Enqueue(c.s.guard, c.forward) })
 }
 

@@ -12,6 +12,7 @@ import (
 	"muster/edges/sip/agenda"
 	"muster/edges/sip/wire"
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 	"muster/router/presencestore"
 )
 
@@ -383,7 +384,7 @@ func afterFailure(a answer, failed uint8) (retry time.Duration, end bool) {
 	case a.status == wire.StatusRequestPending: // RFC 3261 section 14.1, for the side that has not chosen the Call-ID
 		return agenda.Jitter(time.Second), false
 	case (a.status == 0 || a.status/100 == 5 && !wire.Rejected(a.status)) && failed+1 < maxFailures:
-		return retryNotify << failed, false
+		return pause.Backoff{First: retryNotify}.Delay(int(failed) + 1), false
 	}
 	return 0, a.status == 0
 }

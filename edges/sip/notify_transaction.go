@@ -14,6 +14,7 @@ import (
 
 	"muster/edges/sip/agenda"
 	"muster/edges/sip/wire"
+	"muster/internal/process/pause"
 )
 
 // outgoing is a notification that waits for its answer. A node sends thousands in a second, too many for a transaction
@@ -177,7 +178,7 @@ func (p *pending) work() {
 			if o.request != nil {
 				_ = p.send(o.request, o.to) // if it is lost, there are more
 			}
-			o.wait = min(2*o.wait, sip.T2)
+			o.wait = pause.Backoff{First: sip.T1, Max: sip.T2}.Next(o.wait)
 			o.Next = now.Add(o.wait)
 			if o.Next.After(o.end) {
 				o.Next = o.end

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
-	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -33,7 +33,7 @@ type carriage struct {
 }
 
 // polls spaces the RPCs to the node of a component that makes no progress.
-var polls = outside.Backoff{First: 2 * time.Millisecond, Max: 200 * time.Millisecond}
+var polls = pause.Backoff{First: 2 * time.Millisecond, Max: 200 * time.Millisecond}
 
 const (
 	maxUnsent  = 50_000 // stanzas in a lane: a presence change of every user fits
@@ -129,7 +129,7 @@ func (f *Feature) hand(p *stanza.Packet, node *uint32) (router.Receipt, error) {
 			return receiptOf(answer), nil
 		}
 		if retries > 0 { // the first attempt may only have had the wrong node
-			time.Sleep(polls.Delay(retries, nil))
+			time.Sleep(polls.Delay(retries))
 		}
 		latest, ok := f.latestConnections()[p.To.Domain]
 		if !ok {
@@ -154,7 +154,7 @@ func (f *Feature) handBehind(p *stanza.Packet, previous carriage) (router.Receip
 		if len(answer) == 0 || answer[0] == 0 {
 			return router.Receipt{}, disconnected(p.To.Domain)
 		}
-		time.Sleep(polls.Delay(attempts, nil))
+		time.Sleep(polls.Delay(attempts))
 	}
 }
 
@@ -212,7 +212,7 @@ func (f *Feature) progress(body []byte) []byte {
 func (f *Feature) watchLane(domain string, l *lane) {
 	k, attempts, failures := &f.components, 1, 0
 	for more := true; more; {
-		time.Sleep(polls.Delay(attempts, nil))
+		time.Sleep(polls.Delay(attempts))
 		k.mu.Lock()
 		first := l.unconfirmed[0]
 		k.mu.Unlock()

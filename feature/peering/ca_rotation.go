@@ -113,7 +113,7 @@ func (f *Feature) awaitDeparture(ctx context.Context, removed []uint32) error {
 	defer cancel()
 	for _, id := range removed {
 		for f.host.ReceivesLog != nil && f.host.ReceivesLog(id) {
-			if !pause(ctx, minRetry, nil) {
+			if !sleep(ctx, minRetry, nil) {
 				return fault.New(fault.Unavailable, "peer.rotate-ca", "", fmt.Sprintf("the peering CA cannot be rotated while the removed node %d is still a Raft member; check muster status", id))
 			}
 		}

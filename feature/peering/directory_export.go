@@ -159,7 +159,7 @@ func (f *Feature) servePull(ctx context.Context, from Peer, body []byte) ([]byte
 	for deadline := time.Now().Add(pullWait); ; {
 		reply, changed := f.differences(from.ID, &req)
 		if len(reply.Buckets) > 0 && state.DeletionsUnconfirmed(f.router.State(), from.ID) {
-			if !time.Now().Before(deadline) || !pause(ctx, confirmPoll, nil) {
+			if !time.Now().Before(deadline) || !sleep(ctx, confirmPoll, nil) {
 				return nil, fault.New(fault.Unavailable, "peer.pull", from.Name, "the cluster "+f.Self().Name+" has not finished notifying its peers of deleted users; check muster status peer there")
 			}
 			continue
@@ -169,7 +169,7 @@ func (f *Feature) servePull(ctx context.Context, from Peer, body []byte) ([]byte
 		if !req.Wait || staleCursor || len(reply.Buckets) > 0 || !bytes.Equal(req.Known, fingerprint(reply.Cluster)) || !time.Now().Before(deadline) {
 			return fsm.Encode(reply), nil
 		}
-		if !pause(ctx, time.Until(deadline), changed) {
+		if !sleep(ctx, time.Until(deadline), changed) {
 			return nil, errNotReady
 		}
 	}

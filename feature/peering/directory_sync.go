@@ -235,7 +235,7 @@ func (f *Feature) resync(ctx context.Context, in *peeringapi.Named) (*peeringapi
 func (f *Feature) Sync(ctx context.Context, peerID string) (err error) {
 	for more, changes := true, 1; more && err == nil; {
 		if changes == 0 { // a removal waits for the peer's renames
-			pause(ctx, pullInterval, nil)
+			sleep(ctx, pullInterval, nil)
 		}
 		more, changes, err = f.pull(ctx, peerID, state.Digests(f.router.State(), peerID), false)
 	}

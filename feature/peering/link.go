@@ -13,7 +13,7 @@ import (
 	"muster/feature/identity/peers/state/peeringpb"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"
-	"muster/internal/outside"
+	"muster/internal/process/pause"
 )
 
 const (
@@ -196,8 +196,8 @@ func (l *link) monitor(ctx context.Context, e *endpoint) {
 			}
 		}
 		l.record(e, stage, err)
-		delay := outside.Backoff{First: minRetry, Max: maxRetry}.Delay(failures, nil)
-		if !pause(ctx, delay/2+rand.N(delay/2), e.retry) {
+		delay := pause.Backoff{First: minRetry, Max: maxRetry}.Delay(failures)
+		if !sleep(ctx, delay/2+rand.N(delay/2), e.retry) {
 			return
 		}
 	}

@@ -300,8 +300,8 @@ func (f *Feature) OnMoved(fn func(user jid.JID)) { addHook(f, &f.onMoved, fn) }
 // OnChange registers fn for when Self or Peers may have changed. fn must not block.
 func (f *Feature) OnChange(fn func()) { addHook(f, &f.onChange, fn) }
 
-// pause waits for d or a signal on wake, which may be nil. It reports false if ctx ended.
-func pause(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
+// sleep waits for d or a signal on wake, which may be nil. It reports false if ctx ended.
+func sleep(ctx context.Context, d time.Duration, wake <-chan struct{}) bool {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {

@@ -61,7 +61,7 @@ func (l *link) reauthenticate(s peerlink.Subject) {
 			}
 			break
 		}
-		if !pause(ctx, minRetry, nil) {
+		if !sleep(ctx, minRetry, nil) {
 			break
 		}
 	}

@@ -110,7 +110,7 @@ func (f *Feature) accept(c *conn, tag byte, payload []byte) (reply []byte, serve
 
 // serveHeartbeat sends heartbeats. If this node loses its quorum, it disconnects the peer, which then uses another node.
 func (l *link) serveHeartbeat(c *conn) {
-	for beat := make([]byte, 1); pause(l.ctx, heartbeatInterval, nil); {
+	for beat := make([]byte, 1); sleep(l.ctx, heartbeatInterval, nil); {
 		if l.f.ready() != nil {
 			l.drop(func(_ *conn, e *endpoint) bool { return e == nil })
 			return

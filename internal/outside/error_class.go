@@ -113,21 +113,3 @@ func FromStatus(status int, header http.Header, err error) error {
 	}
 	return After(ParseRetryAfter(header.Get("Retry-After"), now, MaxRetryAfter), err)
 }
-
-// Backoff is a delay that doubles with each consecutive failure. The zero value runs from 1 second to 1 minute.
-type Backoff struct{ First, Max time.Duration }
-
-// Delay returns the pause after that many consecutive failures, of which err is the last. It is at least RetryAfter(err).
-func (b Backoff) Delay(failures int, err error) time.Duration {
-	if b.First <= 0 {
-		b.First = time.Second
-	}
-	if b.Max <= 0 {
-		b.Max = time.Minute
-	}
-	delay := b.First
-	for ; failures > 1 && delay < b.Max; failures-- {
-		delay *= 2
-	}
-	return max(min(delay, b.Max), RetryAfter(err))
-}

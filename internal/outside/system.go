@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/internal/draft"
+	"muster/internal/process/pause"
 )
 
 // Spec declares an outside system.
@@ -18,7 +19,7 @@ type Spec struct {
 	Name    string        // stable, in alarm names and metric labels: "ldap", "cucm", "cucm-emea"
 	Test    string        // the command that diagnoses it: "muster test ldap"
 	Config  func() Config // called for every exchange and status, so that settings apply live; it must not block
-	Backoff Backoff       // of each server
+	Backoff pause.Backoff // of each server
 
 	// Eager makes Do try servers that are backing off rather than fail without an attempt, unless they
 	// sent Retry-After. It suits requests that a user waits for, and callers with their own retry schedule.
@@ -320,7 +321,8 @@ func (s *System) record(exchange uint64, fingerprint, name string, err error, an
 	if !now.Before(v.next) { // concurrent exchanges that fail together count once
 		v.failures++
 	}
-	if next := now.Add(s.spec.Load().Backoff.Delay(v.failures, err)); next.After(v.next) {
+	delay := max(s.spec.Load().Backoff.Delay(v.failures), RetryAfter(err))
+	if next := now.Add(delay); next.After(v.next) {
 		v.next = next
 	}
 }

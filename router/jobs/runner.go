@@ -13,7 +13,6 @@ import (
 	"muster/fsm"
 	"muster/fsm/restore"
 	"muster/internal/fault"
-	"muster/internal/outside"
 	"muster/internal/process/panics"
 	"muster/internal/process/pause"
 )
@@ -199,7 +198,7 @@ func (r *Runner) repeat(ctx, stepCtx context.Context, e *entry) {
 	if e.Delayed {
 		e.Wake.Wait(ctx, e.Every)
 	}
-	retries := outside.Backoff{First: cmp.Or(e.FirstRetry, min(e.Every, firstRetry), firstRetry), Max: cmp.Or(e.MaxRetry, maxRetry)}
+	retries := pause.Backoff{First: cmp.Or(e.FirstRetry, min(e.Every, firstRetry), firstRetry), Max: cmp.Or(e.MaxRetry, maxRetry)}
 	for failures := 0; ctx.Err() == nil; {
 		held := e.AfterRestore && restore.Pending(r.state)
 		if e.update(func(s *Status) { s.Held = held }); held {
@@ -223,7 +222,7 @@ func (r *Runner) repeat(ctx, stepCtx context.Context, e *entry) {
 		wait := pause.Align(e.Every)
 		if err != nil && !skipped {
 			failures++
-			wait = retries.Delay(failures, nil)
+			wait = retries.Delay(failures)
 		} else if e.Pause != nil {
 			wait = e.Pause(time.Since(began))
 		}

@@ -214,7 +214,8 @@ func (l *Link) reset() {
 
 // dialLoop maintains the connection to a peer with a higher ID, redialing with backoff.
 func (l *Link) dialLoop() {
-	backoff := firstBackoff
+	backoff := pause.Backoff{First: firstBackoff, Max: maxBackoff}
+	delay := firstBackoff
 	for !l.ended() {
 		ctx, cancel := context.WithTimeout(l.m.ctx, l.m.Patient(dialTimeout))
 		conn, err := l.m.mesh.Dial(ctx, l.peer)
@@ -223,18 +224,18 @@ func (l *Link) dialLoop() {
 			started := time.Now()
 			err = l.use(l.enqueue(conn))
 			if time.Since(started) > maxBackoff || fault.Is(err, fault.Stale) {
-				backoff = firstBackoff
+				delay = firstBackoff
 			}
 		}
 		l.m.logger.Debug("link_down", "peer", l.peer, "error", err)
 		select {
-		case <-time.After(backoff):
+		case <-time.After(delay):
 		case <-l.redial:
-			backoff = firstBackoff / 8 // the peer accepts links a moment after its start is committed
+			delay = firstBackoff / 8 // the peer accepts links a moment after its start is committed
 		case <-l.done:
 		case <-l.m.ctx.Done():
 		}
-		backoff = min(2*backoff, maxBackoff)
+		delay = backoff.Next(delay)
 	}
 }
 

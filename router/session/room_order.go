@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/process/pause"
 	"muster/router/stanza"
 )
 
@@ -95,7 +96,7 @@ func (s *Session) inOrder(p *stanza.Packet) (before []*stanza.Packet, due bool) 
 	default: // the client has missed messages, and this node's log may not have all of them yet
 		if h.first == nil {
 			h.first, h.latest = p, p
-			s.awaitLog(h, firstLogPoll)
+			s.awaitLog(h, logPolls.First)
 		}
 		return nil, false
 	}
@@ -125,10 +126,7 @@ func (s *Session) retryWithheld(name string, batch Batch) {
 
 // A session retries MUC messages that are on hold because this node's copy of the message log is behind. The delay
 // doubles, so that the occupants of a large room do not take the CPU time that the node needs to catch up.
-const (
-	firstLogPoll = 20 * time.Millisecond
-	lastLogPoll  = 320 * time.Millisecond
-)
+var logPolls = pause.Backoff{First: 20 * time.Millisecond, Max: 320 * time.Millisecond}
 
 // awaitLog starts a timer that calls deliverDeferred. It is used while a MUC room's messages are on hold because this
 // node's copy of the message log is behind. The caller must hold the s.out mutex.
@@ -158,9 +156,9 @@ func (s *Session) deliverDeferred(h *roomCursor, p *stanza.Packet, delay time.Du
 		h.first, h.latest = nil, nil
 	case there:
 		h.first = h.latest
-		s.awaitLog(h, firstLogPoll)
+		s.awaitLog(h, logPolls.First)
 	default:
-		s.awaitLog(h, min(2*delay, lastLogPoll))
+		s.awaitLog(h, logPolls.Next(delay))
 	}
 }
 

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/process/pause"
 	"muster/router/frame"
 	"muster/router/wire"
 )
@@ -149,9 +150,9 @@ func (t *Table) viewCopy(session, claims uint64) (*Transfer, error) {
 // recordLag is how long this node's replica may lack a session's record or claim.
 const recordLag = time.Minute
 
-// maxCheckDoublings limits the growing interval between two checks of a copy. Most sessions last for hours, and each
+// copyChecks is the growing interval between two checks of a copy. Most sessions last for hours, and each
 // check reads a record that nothing else keeps in the caches.
-const maxCheckDoublings = 4
+var copyChecks = pause.Backoff{First: recordLag, Max: 16 * recordLag}
 
 // expireCopies deletes the copies of sessions that have ended or moved.
 func (t *Table) expireCopies() {
@@ -160,7 +161,7 @@ func (t *Table) expireCopies() {
 	t.kept.mu.Unlock()
 
 	for id, v := range all { // without the lock, because first presences wait for it
-		if time.Since(v.checked) < recordLag<<min(v.checks, maxCheckDoublings) {
+		if time.Since(v.checked) < copyChecks.Delay(v.checks+1) {
 			continue
 		}
 		if t.isCurrent(id, v.claims) {

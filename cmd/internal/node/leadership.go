@@ -5,15 +5,13 @@ import (
 	"sync"
 	"time"
 
+	"muster/internal/process/pause"
 	"muster/monitor"
 	"muster/replication"
 )
 
 // A failed leadership transfer blocks writes for up to a second, so its target is avoided for a time that doubles with each failure.
-const (
-	firstAvoidance   = 2 * time.Second
-	longestAvoidance = time.Minute
-)
+var avoidanceBackoff = pause.Backoff{First: 2 * time.Second, Max: time.Minute}
 
 // transfers is the state of this node's leadership transfers.
 type transfers struct {
@@ -49,7 +47,7 @@ func (t *transfers) record(to uint32, err error) {
 	if t.failed == nil {
 		t.failed = map[uint32]avoidance{}
 	}
-	t.failed[to] = avoidance{time.Now(), min(max(2*t.failed[to].span, firstAvoidance), longestAvoidance)}
+	t.failed[to] = avoidance{time.Now(), avoidanceBackoff.Next(t.failed[to].span)}
 }
 
 // placeLeadership replaces a lost leader without waiting for Raft's timeout, and keeps both logs' leadership on the node that is best for it.

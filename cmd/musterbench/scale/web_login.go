@@ -10,6 +10,7 @@ import (
 
 	"muster/cmd/musterbench/webchat"
 	"muster/cmd/musterbench/wire"
+	"muster/internal/process/pause"
 )
 
 // The web chat's times for a request. The delay before a repetition doubles with each failure (static/retry.ts).
@@ -195,7 +196,7 @@ func (t *tab) failTemporarily(id string, now time.Time) {
 	}
 
 	r.failed = true
-	r.delay = min(max(2*r.delay, firstRetryDelay), maxRetryDelay)
+	r.delay = pause.Backoff{First: firstRetryDelay, Max: maxRetryDelay}.Next(r.delay)
 	if namespaceOf(r.stanza) == nsInbox {
 		r.delay = listRetryDelay
 	}

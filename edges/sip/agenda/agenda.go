@@ -9,6 +9,8 @@ import (
 	mathrand "math/rand/v2"
 	"sync"
 	"time"
+
+	"muster/internal/process/pause"
 )
 
 // defaultWindow is the default limit of dialogs with a request in flight. It paces a takeover to what the peer answers.
@@ -60,8 +62,8 @@ const LongestBackoff = 30 * time.Second
 
 // Backoff counts a failure and returns the time of the next attempt, no sooner than the peer's Retry-After.
 func (t *Task) Backoff(retryAfter time.Duration) time.Time {
-	wait := min(time.Second<<t.Failures, LongestBackoff)
 	t.Failures = min(t.Failures+1, 8)
+	wait := pause.Backoff{First: time.Second, Max: LongestBackoff}.Delay(int(t.Failures))
 	return time.Now().Add(max(wait+mathrand.N(wait/4), retryAfter))
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/emiago/sipgo/sip"
 
 	"muster/edges/sip/wire"
+	"muster/internal/process/pause"
 )
 
 // Acks retransmits a dialog's 2xx responses to INVITE, and its ACKs for the peer's (RFC 3261 sections 13.3.1.4 and
@@ -34,7 +35,8 @@ func (a *Acks) Expect(tx sip.ServerTransaction, peer netip.Addr, res *sip.Respon
 	return func(ctx context.Context, gone <-chan struct{}) (*sip.Request, bool) {
 		ctx, cancel := context.WithTimeout(ctx, 64*sip.T1)
 		defer cancel()
-		for wait := sip.T1; ; wait = min(2*wait, sip.T2) {
+		retransmission := pause.Backoff{First: sip.T1, Max: sip.T2}
+		for wait := sip.T1; ; wait = retransmission.Next(wait) {
 			select {
 			case ack := <-acked:
 				return ack, true

@@ -10,6 +10,7 @@ import (
 
 	compliance "muster/feature/records/state"
 	"muster/fsm/restore"
+	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router"
 )
@@ -41,9 +42,9 @@ type sender struct {
 	retried    time.Time
 	retriedDue uint64
 
-	deferred   sync.Map      // has the first record number of each conversation whose last attempt was deferred
-	deferredAt time.Time     // of the last retry, or the last round without deferrals
-	deferrals  time.Duration // sum of the pauses so far
+	deferred   sync.Map  // has the first record number of each conversation whose last attempt was deferred
+	deferredAt time.Time // of the last retry, or the last round without deferrals
+	retries    int       // of deferred conversations, since the last round without deferrals
 }
 
 const jobName = "journal"
@@ -104,13 +105,14 @@ func (s *sender) dueDeferrals(j compliance.Journal, now time.Time) []compliance.
 		_, ok := s.deferred.Load(r.First)
 		return !ok
 	})
-	switch wait := min(s.deferrals+firstDeferral, lastDeferral); {
+	wait := pause.Backoff{First: firstDeferral, Max: lastDeferral}.Delay(s.retries + 1)
+	switch {
 	case len(deferred) == 0:
-		s.deferredAt, s.deferrals = now, 0
+		s.deferredAt, s.retries = now, 0
 	case now.Sub(s.deferredAt) < wait:
 		return nil
 	default:
-		s.deferredAt, s.deferrals = now, s.deferrals+wait
+		s.deferredAt, s.retries = now, s.retries+1
 	}
 	return deferred
 }

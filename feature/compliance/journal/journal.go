@@ -21,6 +21,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
+	"muster/internal/process/pause"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
@@ -81,7 +82,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 func (f *Feature) register() {
 	f.system = f.hub.System(outside.Spec{Name: "journal", Test: "muster test journal", OwnAlarm: true,
-		Backoff: outside.Backoff{First: time.Second, Max: 5 * time.Minute},
+		Backoff: pause.Backoff{First: time.Second, Max: 5 * time.Minute},
 		Config: func() outside.Config {
 			if !f.configured() {
 				return outside.Config{}

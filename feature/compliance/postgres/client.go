@@ -18,6 +18,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/network/sockets"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/internal/security/fips"
 	"muster/internal/security/tlspolicy"
 )
@@ -64,7 +65,7 @@ type poolKey struct {
 func newClient(hub *outside.Hub, live *config.Live, password func() string) *client {
 	c := &client{live: live, password: password, watchEvery: watchEvery, pools: map[poolKey]*pgxpool.Pool{}}
 	c.system = hub.System(outside.Spec{Name: systemName, Test: "muster test postgresql", Eager: true, OwnAlarm: true,
-		Backoff: outside.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second},
+		Backoff: pause.Backoff{First: 250 * time.Millisecond, Max: 5 * time.Second},
 		Config: func() outside.Config {
 			servers := c.servers()
 			if len(servers) == 0 {

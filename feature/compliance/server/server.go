@@ -21,6 +21,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -99,7 +100,7 @@ func (*Feature) Name() string { return "policy" }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	f.system = reg.Env().Outside.System(outside.Spec{Name: "compliance-server", Test: "muster test policy", OwnAlarm: true,
-		Backoff: outside.Backoff{First: time.Second, Max: 5 * time.Second},
+		Backoff: pause.Backoff{First: time.Second, Max: 5 * time.Second},
 		Config: func() outside.Config {
 			return outside.Config{Servers: serversOf(f.r.Live()), Timeout: f.r.Live().Duration(setTimeout)}
 		}})

@@ -16,7 +16,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
@@ -230,7 +230,7 @@ func (f *Feature) failed(c *router.Ctx, p *stanza.Packet, m *message.Message, er
 	delete(q.flying, m.Number)
 	q.sent = min(q.sent, m.Number-1)
 	if !q.paused {
-		f.pause(c, outside.Backoff{First: firstPause, Max: longPause}.Delay(int(q.failures.Add(1)), nil))
+		f.pause(c, pause.Backoff{First: firstPause, Max: longPause}.Delay(int(q.failures.Add(1))))
 	}
 }
 

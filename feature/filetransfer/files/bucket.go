@@ -21,6 +21,7 @@ import (
 	"muster/internal/outside"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
+	"muster/internal/process/pause"
 	"muster/internal/storage/blob"
 	"muster/internal/storage/bucket"
 	"muster/router/jobs"
@@ -94,7 +95,7 @@ type bucketState struct {
 }
 
 func (f *Feature) bucketSpec() outside.Spec {
-	return outside.Spec{Name: "files-s3", Test: "muster test file bucket", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: 30 * time.Second},
+	return outside.Spec{Name: "files-s3", Test: "muster test file bucket", OwnAlarm: true, Backoff: pause.Backoff{First: 2 * time.Second, Max: 30 * time.Second},
 		Config: func() outside.Config {
 			if f.r.Live().String(bucketAt) == "" && !f.inBucket() {
 				return outside.Config{}

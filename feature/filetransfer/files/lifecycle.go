@@ -5,6 +5,7 @@ import (
 	"context"
 	"time"
 
+	"muster/internal/process/pause"
 	"muster/internal/storage/blob"
 	"muster/router"
 	"muster/router/jobs"
@@ -78,7 +79,8 @@ func (f *Feature) scheduleReplicas(reg *router.Registry) {
 			return func() { f.census.Store(nil) } // another node reports it then
 		},
 		Step: func(ctx context.Context) (bool, error) {
-			if recount = min(max(2*recount, firstRecount), tendEvery); f.audit(ctx) {
+			recount = pause.Backoff{First: firstRecount, Max: tendEvery}.Next(recount)
+			if f.audit(ctx) {
 				recount = 0
 			}
 			return false, nil

@@ -19,6 +19,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
+	"muster/internal/process/pause"
 	"muster/internal/storage/fileid"
 	"muster/internal/storage/fileserver"
 	"muster/monitor"
@@ -54,7 +55,7 @@ type outsideState struct {
 }
 
 func (f *Feature) copiesSpec() outside.Spec {
-	return outside.Spec{Name: "files-sftp", Test: "muster test file copies", OwnAlarm: true, Backoff: outside.Backoff{First: 2 * time.Second, Max: time.Minute},
+	return outside.Spec{Name: "files-sftp", Test: "muster test file copies", OwnAlarm: true, Backoff: pause.Backoff{First: 2 * time.Second, Max: time.Minute},
 		Config: func() outside.Config {
 			if f.r.Live().String(state.CopyTo) == "" || f.means.Secrets == nil {
 				return outside.Config{}

@@ -21,6 +21,7 @@ import (
 	"muster/feature/identity/sso/state/ssopb"
 	"muster/internal/fault"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 )
 
 const (
@@ -168,7 +169,7 @@ func (f *Feature) fetchMetadata(ctx context.Context, address, authorities string
 }
 
 func (f *Feature) registerMetadataServer() {
-	f.metadataServer = f.hub.System(outside.Spec{Name: "sso-saml", Test: "muster test sso", Backoff: outside.Backoff{First: time.Minute, Max: metadataInterval}, Config: func() outside.Config {
+	f.metadataServer = f.hub.System(outside.Spec{Name: "sso-saml", Test: "muster test sso", Backoff: pause.Backoff{First: time.Minute, Max: metadataInterval}, Config: func() outside.Config {
 		c := outside.Config{Timeout: fetchTimeout, MaxAge: metadataMaxAge}
 		if address := state.Config(f.router.State()).Provider.GetMetadataUrl(); address != "" {
 			c.Servers = []string{address}

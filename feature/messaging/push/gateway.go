@@ -11,6 +11,7 @@ import (
 
 	"muster/internal/jid"
 	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/monitor"
 	"muster/router/stanza"
 )
@@ -28,7 +29,7 @@ const (
 )
 
 var (
-	backoff = outside.Backoff{First: 10 * time.Second, Max: 5 * time.Minute}
+	backoff = pause.Backoff{First: 10 * time.Second, Max: 5 * time.Minute}
 
 	errNotAllowed = errors.New("its domain is not in push.gateways")
 	errNoAnswer   = errors.New("no response within " + answerTime.String())

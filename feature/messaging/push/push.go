@@ -451,7 +451,7 @@ func (f *Feature) retry(c *router.Ctx, s state.Service, l *line, err error) {
 		return
 	}
 	l.retries++
-	c.After(backoff.Delay(l.retries, err), func(c *router.Ctx) {
+	c.After(max(backoff.Delay(l.retries), outside.RetryAfter(err)), func(c *router.Ctx) {
 		if l.last == n {
 			f.consider(c, s, n, true)
 		}

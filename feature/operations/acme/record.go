@@ -8,7 +8,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
-	"muster/internal/outside"
+	"muster/internal/process/pause"
 )
 
 const (
@@ -18,7 +18,7 @@ const (
 	maxPerHour  = 5 // certificates, however short-lived they are
 )
 
-var backoff = outside.Backoff{First: time.Minute, Max: time.Hour}
+var backoff = pause.Backoff{First: time.Minute, Max: time.Hour}
 
 // record is the replicated state of the client. It is a cluster secret, because it holds the account keys.
 type record struct {
@@ -120,12 +120,12 @@ func (r *record) begin(inputs string, now time.Time) {
 		a.Problem = textInterrupted.Text()
 	}
 	a.Count++
-	a.Running, a.Retry = true, now.Add(backoff.Delay(a.Count, nil))
+	a.Running, a.Retry = true, now.Add(backoff.Delay(a.Count))
 }
 
 func (r *record) fail(problem string, atLeast time.Duration, now time.Time) {
 	a := &r.Attempt
-	a.Running, a.Problem, a.Retry = false, problem, now.Add(max(atLeast, backoff.Delay(a.Count, nil)))
+	a.Running, a.Problem, a.Retry = false, problem, now.Add(max(atLeast, backoff.Delay(a.Count)))
 }
 
 func (r *record) succeed(request string, now time.Time) {

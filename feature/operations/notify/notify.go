@@ -94,7 +94,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.loss = openQuorumLoss(reg.Env().FS, reg.Env().DataDir)
 	for _, l := range f.lines {
 		l.system = f.hub.System(outside.Spec{Name: "alarm-" + l.channel, Test: "muster test alarm " + l.channel, OwnAlarm: true,
-			Backoff: outside.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}, Config: func() outside.Config { return f.config(l.channel) }})
+			Backoff: pause.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}, Config: func() outside.Config { return f.config(l.channel) }})
 	}
 	if f.host != nil {
 		reg.Schedule(router.Job{Name: "notify", Where: jobs.ControlLeader, Every: lookStep, MaxRetry: lookStep, Begin: f.lead, Step: f.look, Event: "alarms_not_noted"})

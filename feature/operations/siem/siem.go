@@ -21,6 +21,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
+	"muster/internal/process/pause"
 	"muster/internal/security/certs"
 	"muster/internal/security/tlspolicy"
 	"muster/monitor"
@@ -75,7 +76,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.router, f.certs = reg.Router(), router.Part[*certs.Set](env)
 	f.spool = openSpool(env.FS, env.DataDir, f.router.Logger())
 	f.system = env.Outside.System(outside.Spec{Name: "siem", Test: "muster test siem", OwnAlarm: true,
-		Backoff: outside.Backoff{First: time.Second, Max: 15 * time.Second},
+		Backoff: pause.Backoff{First: time.Second, Max: 15 * time.Second},
 		Config:  func() outside.Config { return outside.Config{Servers: strings.Fields(f.queue().Server)} }})
 	reg.Schedule(router.Job{Name: "siem-spool", Where: jobs.EveryNode, Step: f.commit, Wake: f.spool.filled,
 		Begin: func() func() { return f.spool.closeFile }, FirstRetry: time.Second, MaxRetry: 5 * time.Second})

@@ -10,7 +10,7 @@ import (
 	"muster/feature/peering"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -193,7 +193,7 @@ func (l *link) run() {
 			l.fail()
 		}
 		failures++
-		wait := time.NewTimer(outside.Backoff{First: firstRedial, Max: lastRedial}.Delay(failures, nil))
+		wait := time.NewTimer(pause.Backoff{First: firstRedial, Max: lastRedial}.Delay(failures))
 		select {
 		case <-wait.C:
 		case <-l.poked:

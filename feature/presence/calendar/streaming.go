@@ -23,7 +23,7 @@ const (
 	newsPause = 3 * time.Second  // from a change to reading it: one thing that people do makes several
 )
 
-var streamBackoff = outside.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}
+var streamBackoff = pause.Backoff{First: 5 * time.Second, Max: 10 * time.Minute}
 
 // stream is a connection on which the server tells of some people.
 type stream struct {
@@ -133,7 +133,7 @@ func (w *watch) listen(ctx context.Context, t freebusy.Teller, mailboxes []strin
 			_ = pause.For(ctx, time.Second)
 		} else {
 			failures++
-			_ = pause.For(ctx, streamBackoff.Delay(failures, err))
+			_ = pause.For(ctx, max(streamBackoff.Delay(failures), outside.RetryAfter(err)))
 		}
 	}
 }

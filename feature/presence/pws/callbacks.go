@@ -24,9 +24,9 @@ import (
 	"muster/internal/model/pwsapi"
 	"muster/internal/network/netlist"
 	"muster/internal/network/sockets"
-	"muster/internal/outside"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
+	"muster/internal/process/pause"
 	"muster/internal/security/tlspolicy"
 	"muster/monitor"
 )
@@ -128,7 +128,7 @@ func (c *callbacks) deliver(ctx context.Context, key string) {
 			return
 		}
 		select {
-		case <-time.After(outside.Backoff{}.Delay(failures, nil)):
+		case <-time.After(pause.Backoff{}.Delay(failures)):
 		case <-ctx.Done():
 		}
 	}

@@ -14,7 +14,7 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/outside"
+	"muster/internal/process/pause"
 	"muster/router"
 	"muster/router/presencestore"
 )
@@ -33,7 +33,7 @@ const (
 	dndListed   = 20                     // refusals in the status
 )
 
-var dndRetries = outside.Backoff{First: time.Second, Max: time.Minute}
+var dndRetries = pause.Backoff{First: time.Second, Max: time.Minute}
 
 // Presence tells what each source reports of a user.
 type Presence interface {
@@ -138,7 +138,7 @@ func (f *follower) writeDND(ctx context.Context) {
 			failing = time.Now()
 		}
 		denied := fault.Is(err, fault.Forbidden)
-		if retry = time.Now().Add(dndRetries.Delay(failures, nil)); denied {
+		if retry = time.Now().Add(dndRetries.Delay(failures)); denied {
 			retry = time.Now().Add(dndReadOnly)
 		}
 		if denied || time.Since(failing) > dndAlarm {

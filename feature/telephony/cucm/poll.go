@@ -12,8 +12,8 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
-	"muster/internal/outside"
 	"muster/internal/process/panics"
+	"muster/internal/process/pause"
 	"muster/log"
 )
 
@@ -47,9 +47,9 @@ func (f *follower) follow(ctx context.Context) {
 		if failures > 1 {
 			_ = f.reportUserGroups(ctx, err) // the next failure repeats it
 		}
-		pause := outside.Backoff{First: retryFirst, Max: retryMost}.Delay(failures, nil)
-		f.r.Logger().Warn("sync_failed", "error", err, "retry_in", pause)
-		f.wait(ctx, func() time.Duration { return pause })
+		delay := pause.Backoff{First: retryFirst, Max: retryMost}.Delay(failures)
+		f.r.Logger().Warn("sync_failed", "error", err, "retry_in", delay)
+		f.wait(ctx, func() time.Duration { return delay })
 	}
 }
 

@@ -1,6 +1,6 @@
-// Package pause provides a cancellable sleep.
+// Package pause provides a cancellable sleep and exponential backoff.
 //
-// Callers: retry loops use For. Loops that poll on an idle node use UntilTick or NextTick, which align them on the clock:
+// Callers: retry loops use Backoff and For. Loops that poll on an idle node use UntilTick or NextTick, which align them on the clock:
 // waking a sleeping process costs more than most polls, and aligned ones share a wakeup.
 //
 // Invariants: no wait is longer than its duration or period, even if the clock is set meanwhile. Align is the exception.

@@ -18,7 +18,7 @@ const (
 	streamRetryTime  = 2 * time.Minute  // within an object, which may have taken hours so far
 )
 
-var retryDelays = outside.Backoff{First: 100 * time.Millisecond, Max: 10 * time.Second}
+var retryDelays = pause.Backoff{First: 100 * time.Millisecond, Max: 10 * time.Second}
 
 // retry runs a request until it succeeds, fails for good, or limit has passed. The request may have taken effect when
 // it fails, so it must be idempotent.
@@ -31,7 +31,7 @@ func retry(ctx context.Context, limit time.Duration, transient func(error) bool,
 		if failures == 1 && limit > firstRetryTime { // a silent connection takes a minute to fail
 			begun = time.Now()
 		}
-		delay := retryDelays.Delay(failures, err)
+		delay := max(retryDelays.Delay(failures), outside.RetryAfter(err))
 		if time.Since(begun)+delay > limit || pause.For(ctx, delay) != nil {
 			return err
 		}

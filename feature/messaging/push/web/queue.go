@@ -14,6 +14,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/outside"
 	"muster/internal/process/panics"
+	"muster/internal/process/pause"
 	"muster/router"
 )
 
@@ -25,7 +26,7 @@ const (
 	callTimeout      = 5 * time.Second
 )
 
-var backoff = outside.Backoff{First: 10 * time.Second, Max: 5 * time.Minute}
+var backoff = pause.Backoff{First: 10 * time.Second, Max: 5 * time.Minute}
 
 // target names a subscription.
 type target struct {
@@ -107,7 +108,7 @@ func (s *Sender) deliver(t target, n *notification) {
 			return
 		}
 		select {
-		case <-time.After(backoff.Delay(attempts, err)):
+		case <-time.After(max(backoff.Delay(attempts), outside.RetryAfter(err))):
 		case <-s.ctx.Done():
 			return
 		}
