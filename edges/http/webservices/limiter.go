@@ -2,7 +2,6 @@ package webservices
 
 import (
 	"cmp"
-	"sync"
 	"time"
 
 	"muster/fsm/config"
@@ -22,44 +21,38 @@ var textRate = phrase.New("alarm.pws-rate-limited", "%s exceeded pws.request_rat
 
 const rateAlarmTime = 5 * time.Minute
 
-// limiter counts authenticated requests in the current second.
-type limiter struct {
-	mu        sync.Mutex
-	second    int64
-	counts    map[string]int64
-	limited   string // who was last rejected
-	limitedAt time.Time
+// callerSecond is the key of the rate limit: an application or a user, in one second of the clock.
+type callerSecond struct {
+	who    string
+	second int64
 }
 
-func (l *limiter) allow(who string, limit int64, now time.Time) bool {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if now.Unix() != l.second {
-		l.second, l.counts = now.Unix(), map[string]int64{}
-	}
-	if l.counts[who]++; l.counts[who] > limit {
-		l.limited, l.limitedAt = who, now
-		return false
-	}
-	return true
+// limitHit is the last request that exceeded the rate limit.
+type limitHit struct {
+	who string
+	at  time.Time
 }
 
 // admit authenticates a request and applies the rate limit.
 func (s *service) admit(key string) (caller, error) {
 	c, err := s.authenticate(key)
-	if err == nil && !s.limiter.allow(cmp.Or(c.Application, c.User.String()), s.Live.Int(setRate), time.Now()) {
-		err = pwsapi.RateLimited.Err("too many requests per second: slow down")
+	if err != nil {
+		return c, err
 	}
-	return c, err
+
+	who, now := cmp.Or(c.Application, c.User.String()), time.Now()
+	if !s.limiter.Allow(callerSecond{who, now.Unix()}, s.Live.Int(setRate), now) {
+		s.limited.Store(&limitHit{who, now})
+		return c, pwsapi.RateLimited.Err("too many requests per second: slow down")
+	}
+	return c, nil
 }
 
 // Alarms implements monitor.Reporter.
 func (s *service) Alarms() []monitor.Alarm {
-	l := &s.limiter
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if time.Since(l.limitedAt) > rateAlarmTime {
+	hit := s.limited.Load()
+	if hit == nil || time.Since(hit.at) > rateAlarmTime {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmRate, Severity: monitor.Warning, Reason: textRate.Text(l.limited)}}
+	return []monitor.Alarm{{Name: alarmRate, Severity: monitor.Warning, Reason: textRate.Text(hit.who)}}
 }

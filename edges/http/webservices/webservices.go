@@ -31,6 +31,7 @@ import (
 	"muster/internal/model/pwsapi"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
+	"muster/internal/ratelimit"
 	"muster/monitor"
 )
 
@@ -87,7 +88,8 @@ type service struct {
 	*edges.Node
 	jabber  jabber
 	pws     presenceService
-	limiter limiter
+	limiter *ratelimit.Limiter[callerSecond]
+	limited atomic.Pointer[limitHit]
 
 	running atomic.Bool
 	servers []*server.Server
@@ -98,7 +100,7 @@ type service struct {
 }
 
 func open(n *edges.Node) (monitor.Service, error) {
-	s := &service{Node: n}
+	s := &service{Node: n, limiter: ratelimit.New[callerSecond](time.Second, 0)}
 	for _, f := range n.Features {
 		if j, ok := f.(jabber); ok {
 			s.jabber = j

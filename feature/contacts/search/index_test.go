@@ -9,7 +9,6 @@ import (
 	"strings"
 	"syscall"
 	"testing"
-	"time"
 
 	details "muster/feature/identity/details/state"
 	"muster/fsm"
@@ -186,25 +185,6 @@ func TestIndexEqualsScan(t *testing.T) {
 				t.Errorf("a search reached the limit: %t", truncated)
 			}
 		})
-	}
-}
-
-func TestRateLimit(t *testing.T) {
-	l, alice, bob := &New().limiter, jid.MustParse("alice@example.com"), jid.MustParse("bob@example.com")
-	for _, step := range []struct {
-		user               jid.JID
-		second, rate, want int64
-	}{{alice, 0, 10, 600}, {bob, 0, 10, 600}, {alice, 2, 10, 20}, {alice, 2, 0, 1000}, {alice, 500, 10, 600}} {
-		var got int64
-		for got < 1000 && l.allow(step.user, step.rate, time.Unix(step.second, 0)) {
-			got++
-		}
-		if got != step.want {
-			t.Errorf("%+v: %d requests allowed", step, got)
-		}
-	}
-	if len(l.full) != 1 {
-		t.Errorf("%d buckets remain", len(l.full))
 	}
 }
 

@@ -1,8 +1,6 @@
 package search
 
 import (
-	"maps"
-	"sync"
 	"time"
 
 	"muster/fsm/config"
@@ -15,27 +13,8 @@ var searchRate = config.Int("search.rate", 10, 0, 10_000, config.Cluster,
 // burstTime is the period whose requests a user may send at once.
 const burstTime = time.Minute
 
-// limiter is a token bucket per user.
-type limiter struct {
-	mu    sync.Mutex
-	full  map[jid.JID]time.Time // when each bucket is full again
-	swept time.Time
-}
-
-func (l *limiter) allow(user jid.JID, perSecond int64, now time.Time) bool {
-	if perSecond == 0 {
-		return true
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if now.Sub(l.swept) > burstTime {
-		maps.DeleteFunc(l.full, func(_ jid.JID, full time.Time) bool { return full.Before(now) })
-		l.swept = now
-	}
-	used := max(0, l.full[user].Sub(now)) + time.Second/time.Duration(perSecond)
-	if used > burstTime {
-		return false
-	}
-	l.full[user] = now.Add(used)
-	return true
+// withinRate counts a user's request and reports whether search.rate allows it.
+func (f *Feature) withinRate(user jid.JID) bool {
+	_, ok := f.limiter.Reserve(user.Bare(), f.r.Live().Int(searchRate), 0, time.Now())
+	return ok
 }

@@ -22,6 +22,7 @@ import (
 	"muster/internal/format/namematch"
 	"muster/internal/jid"
 	"muster/internal/model/person"
+	"muster/internal/ratelimit"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/stanza"
@@ -53,7 +54,7 @@ type Feature struct {
 	aliases names.Index
 	index   index
 	groups  visible.Groups
-	limiter limiter
+	limiter *ratelimit.Limiter[jid.JID]
 
 	ldapLookups chan struct{} // semaphore
 }
@@ -62,7 +63,7 @@ var _ router.Feature = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature {
-	return &Feature{limiter: limiter{full: map[jid.JID]time.Time{}}, ldapLookups: make(chan struct{}, maxLDAPLookups)}
+	return &Feature{limiter: ratelimit.New[jid.JID](burstTime, 0), ldapLookups: make(chan struct{}, maxLDAPLookups)}
 }
 
 // Name implements router.Feature.
@@ -110,7 +111,7 @@ func (f *Feature) Admit(asker jid.JID) error {
 	switch {
 	case !reach.MaySearch(f.r, asker):
 		return fault.New(fault.Forbidden, "search", asker.String(), textForbidden)
-	case !f.limiter.allow(asker.Bare(), f.r.Live().Int(searchRate), time.Now()):
+	case !f.withinRate(asker):
 		return fault.New(fault.Overloaded, "search", asker.String(), textTooMany)
 	}
 	return nil
@@ -121,7 +122,7 @@ func (f *Feature) admit(c *router.Ctx, iq *stanza.Packet) bool {
 	switch {
 	case !reach.MaySearch(f.r, iq.From) || !f.r.IsLocal(iq.From):
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.Forbidden, textForbidden)))
-	case !f.limiter.allow(iq.From.Bare(), f.r.Live().Int(searchRate), time.Now()):
+	case !f.withinRate(iq.From):
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ResourceConstraint, textTooMany)))
 	default:
 		return true

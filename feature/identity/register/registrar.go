@@ -2,7 +2,6 @@ package register
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"muster/auth"
@@ -11,6 +10,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/ratelimit"
 	"muster/log"
 )
 
@@ -36,7 +36,7 @@ type Registrar struct {
 	live     *config.Live
 	proposer Proposer
 	hash     hasher
-	quota    quota
+	quota    *ratelimit.Limiter[string] // by IP address
 
 	prepare PrepareLDAP // nil: no LDAP
 }
@@ -49,7 +49,7 @@ func (r *Registrar) UseLDAP(prepare PrepareLDAP) { r.prepare = prepare }
 
 // NewRegistrar returns a registrar that reads state, follows live and proposes to p.
 func NewRegistrar(state fsm.Reader, live *config.Live, p Proposer) *Registrar {
-	return &Registrar{state: state, live: live, proposer: p, hash: newHasher(), quota: quota{made: map[string][]time.Time{}}}
+	return &Registrar{state: state, live: live, proposer: p, hash: newHasher(), quota: ratelimit.New[string](window, maxAddresses)}
 }
 
 // Open reports whether accounts can be made now.
@@ -77,14 +77,14 @@ func (r *Registrar) Register(ctx context.Context, account jid.JID, password, rem
 	}
 
 	now := time.Now()
-	if !r.quota.take(remote, int(r.live.Int(PerAddress)), now) {
+	if remote != "" && !r.quota.Allow(remote, r.live.Int(PerAddress), now) {
 		return fault.New(fault.Overloaded, "register.create", name, "too many registrations from your IP address: try again in an hour")
 	}
 
 	// The outcome of a timeout is unknown. A conflict counts, so that the names in LDAP cannot be enumerated.
 	err := r.create(ctx, name, password)
 	if err != nil && !fault.Is(err, fault.Timeout) && !fault.Is(err, fault.Conflict) {
-		r.quota.giveBack(remote, now)
+		r.quota.Refund(remote, now)
 	}
 	return err
 }
@@ -111,58 +111,4 @@ func (r *Registrar) create(ctx context.Context, name, password string) error {
 		return err
 	}
 	return results[0].Err
-}
-
-// quota counts the accounts made from each address in the last window.
-type quota struct {
-	mu   sync.Mutex
-	made map[string][]time.Time
-}
-
-// take counts one more for remote, unless that is beyond limit.
-func (q *quota) take(remote string, limit int, now time.Time) bool {
-	if remote == "" {
-		return true
-	}
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	recent := within(q.made[remote], now)
-	if len(recent) >= limit || len(recent) == 0 && !q.room(now) {
-		return false
-	}
-	q.made[remote] = append(recent, now)
-	return true
-}
-
-// giveBack takes back the one that was counted at a time.
-func (q *quota) giveBack(remote string, at time.Time) {
-	q.mu.Lock()
-	defer q.mu.Unlock()
-	for i, t := range q.made[remote] {
-		if t.Equal(at) {
-			q.made[remote] = append(q.made[remote][:i], q.made[remote][i+1:]...)
-			return
-		}
-	}
-}
-
-// room reports whether another address can be counted; it forgets those of the past when there is none.
-func (q *quota) room(now time.Time) bool {
-	if len(q.made) < maxAddresses {
-		return true
-	}
-	for remote, times := range q.made {
-		if len(within(times, now)) == 0 {
-			delete(q.made, remote)
-		}
-	}
-	return len(q.made) < maxAddresses
-}
-
-// within returns the times, oldest first, that the window still holds.
-func within(times []time.Time, now time.Time) []time.Time {
-	for len(times) > 0 && now.Sub(times[0]) >= window {
-		times = times[1:]
-	}
-	return times
 }

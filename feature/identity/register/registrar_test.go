@@ -164,30 +164,19 @@ func TestFailuresAreNotCounted(t *testing.T) {
 	}
 }
 
-func TestQuota(t *testing.T) {
-	now := time.Unix(1_800_000_000, 0)
-	q := quota{made: map[string][]time.Time{}}
-	for i, tt := range []struct {
-		after time.Duration
-		want  bool
-	}{{0, true}, {50 * time.Minute, true}, {59 * time.Minute, false}, {60 * time.Minute, true}, {61 * time.Minute, false}, {111 * time.Minute, true}} {
-		if got := q.take("a", 2, now.Add(tt.after)); got != tt.want {
-			t.Errorf("%d, after %v: %v", i, tt.after, got)
+func TestQuotaIsBounded(t *testing.T) {
+	now, quota := time.Now(), NewRegistrar(nil, nil, nil).quota
+	for i := range maxAddresses {
+		if !quota.Allow(fmt.Sprint(i), 1, now) {
+			t.Fatalf("address %d is refused", i)
 		}
 	}
-	q.giveBack("a", now.Add(111*time.Minute))
-	q.giveBack("nobody", now)
-	if !q.take("a", 2, now.Add(112*time.Minute)) {
-		t.Error("what was given back counts")
+
+	if quota.Allow("other", 1, now.Add(59*time.Minute)) {
+		t.Error("more than maxAddresses are counted")
 	}
-	for i := len(q.made); i < maxAddresses; i++ {
-		q.take(fmt.Sprint(i), 1, now.Add(2*time.Hour))
-	}
-	if q.take("other", 1, now.Add(2*time.Hour)) || len(q.made) != maxAddresses {
-		t.Errorf("%d addresses are counted", len(q.made))
-	}
-	if !q.take("other", 1, now.Add(4*time.Hour)) || len(q.made) != 1 {
-		t.Errorf("%d addresses are remembered for ever", len(q.made))
+	if !quota.Allow("other", 1, now.Add(time.Hour)) {
+		t.Error("addresses are counted for more than an hour")
 	}
 }
 

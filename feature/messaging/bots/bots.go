@@ -21,6 +21,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/ratelimit"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -38,8 +39,8 @@ type Feature struct {
 	messages  *message.Feature
 	rooms     *rooms.Feature
 	ldap      auth.LDAPStatus
-	limiters  sync.Map     // sender's identity → *rate.Limiter, on the account's home node
-	waiting   atomic.Int64 // requests in progress on this node
+	limiter   *ratelimit.Limiter[bucket] // on the account's home node
+	waiting   atomic.Int64               // requests in progress on this node
 	stop      sync.Once
 	stopped   chan struct{}
 	usage     usage
@@ -50,6 +51,7 @@ type Feature struct {
 // New returns the feature.
 func New(messages *message.Feature, rooms *rooms.Feature, ldap auth.LDAPStatus) *Feature {
 	return &Feature{messages: messages, rooms: rooms, ldap: ldap, stopped: make(chan struct{}),
+		limiter:   ratelimit.New[bucket](burstTime, 0),
 		abandoned: abandoned{keys: map[string]*attempt{}},
 		losses:    losses{counted: map[string]*loss{}, due: map[string]*loss{}}}
 }

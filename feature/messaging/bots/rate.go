@@ -6,8 +6,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/time/rate"
-
 	"muster/internal/fault"
 	"muster/internal/jid"
 )
@@ -16,7 +14,7 @@ import (
 // request does the waiting, so no actor holds a queue, and a turn survives a failover.
 
 const (
-	burstSeconds   = 50
+	burstTime      = 50 * time.Second // whose messages a sender may post at once
 	maxWait        = 20 * time.Second // for a turn
 	sendTimeout    = 15 * time.Second // of one RPC; covers a failover
 	requestTimeout = 28 * time.Second // ends before the HTTP server's write timeout
@@ -82,15 +80,17 @@ func (f *Feature) postponed(s submission, reply func([]byte, error)) bool {
 	if s.Turn != nil && s.Turn.Due {
 		return false
 	}
-	now := time.Now()
-	reservation := f.limiter(s.Identity).ReserveN(now, 1)
-	delay := reservation.DelayFrom(now)
+
+	var wait time.Duration
+	if s.Turn != nil {
+		wait = s.Turn.MaxWait
+	}
+	perSecond := f.r.Live().Int(messageRate)
+	delay, _ := f.limiter.Reserve(bucket{s.Identity, perSecond}, perSecond, wait, time.Now())
 	if delay == 0 {
 		return false
 	}
-	if s.Turn == nil || delay > s.Turn.MaxWait {
-		reservation.CancelAt(now)
-	}
+
 	if s.Turn == nil {
 		reply(nil, errRateLimited)
 	} else {
@@ -99,22 +99,8 @@ func (f *Feature) postponed(s submission, reply func([]byte, error)) bool {
 	return true
 }
 
-func (f *Feature) limiter(identity string) *rate.Limiter {
-	perSecond := int(f.r.Live().Int(messageRate))
-	stored, _ := f.limiters.Load(identity)
-	limiter, _ := stored.(*rate.Limiter)
-	if limiter == nil || limiter.Limit() != rate.Limit(perSecond) {
-		limiter = rate.NewLimiter(rate.Limit(perSecond), perSecond*burstSeconds)
-		f.limiters.Store(identity, limiter)
-	}
-	return limiter
-}
-
-// dropIdleLimiters deletes those that equal a new one.
-func (f *Feature) dropIdleLimiters() {
-	for identity, stored := range f.limiters.Range {
-		if limiter := stored.(*rate.Limiter); limiter.Tokens() >= float64(limiter.Burst()) {
-			f.limiters.Delete(identity)
-		}
-	}
+// bucket is the key of a sender's rate limit. It includes the rate, so that a changed setting starts with a full burst.
+type bucket struct {
+	identity  string
+	perSecond int64
 }

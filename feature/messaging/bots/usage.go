@@ -96,7 +96,6 @@ func (u *usage) of(c *state.Credential) *state.Usage {
 }
 
 func (f *Feature) reportUsage(ctx context.Context) (more bool, err error) {
-	f.dropIdleLimiters()
 	f.abandoned.expire()
 	u := &f.usage
 	u.mu.Lock()

@@ -24,6 +24,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/jid"
 	"muster/internal/process/metric"
+	"muster/internal/ratelimit"
 	"muster/internal/sip/csta"
 	"muster/monitor"
 	"muster/router"
@@ -34,10 +35,11 @@ var setEnabled = config.Bool("callcontrol.enabled", false, config.Cluster,
 
 // Feature is call control on one node.
 type Feature struct {
-	router  *router.Router
-	backend csta.Backend // nil: this node has none
-	policy  policy
-	replies replies
+	router   *router.Router
+	backend  csta.Backend // nil: this node has none
+	policy   policy
+	attempts *ratelimit.Limiter[jid.JID] // of users homed here
+	replies  replies
 
 	active    atomic.Bool // a session or a call has existed; until then, changes need no attention
 	reviewDue atomic.Bool // dialPlanChanged has scheduled a review
@@ -59,7 +61,12 @@ var (
 
 // New returns the feature.
 func New() *Feature {
-	return &Feature{sessions: map[jid.JID][]*session{}, monitors: map[jid.JID][]*lineMonitor{}, placing: map[string]placement{}}
+	return &Feature{
+		attempts: ratelimit.New[jid.JID](time.Hour, 0),
+		sessions: map[jid.JID][]*session{},
+		monitors: map[jid.JID][]*lineMonitor{},
+		placing:  map[string]placement{},
+	}
 }
 
 // Name implements router.Feature.

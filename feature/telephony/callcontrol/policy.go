@@ -3,7 +3,6 @@ package callcontrol
 import (
 	"context"
 	"regexp"
-	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -29,13 +28,11 @@ func checkPatterns(text string) error {
 	return err
 }
 
-// policy is the state of the toll fraud guards.
+// policy caches the compiled number patterns.
 type policy struct {
 	mu               sync.Mutex
 	text             [2]string // of allowed and blocked
 	allowed, blocked *regexp.Regexp
-	attempts         map[jid.JID][]time.Time // within the last hour, of users homed here
-	swept            time.Time
 }
 
 // limitHit is the last request that exceeded the rate limit.
@@ -58,34 +55,11 @@ func (f *Feature) permitted(number string) bool {
 	return p.allowed.MatchString(number) && !p.blocked.MatchString(number) && !p.blocked.MatchString(strings.TrimRight(number, "#"))
 }
 
-// count records an attempt and reports whether it is within the limit.
-func (p *policy) count(u jid.JID, limit int, now time.Time) bool {
-	p.mu.Lock()
-	defer p.mu.Unlock()
-	expired := func(at time.Time) bool { return now.Sub(at) >= time.Hour }
-	if expired(p.swept) {
-		recent := map[jid.JID][]time.Time{}
-		for other, all := range p.attempts {
-			if !expired(all[len(all)-1]) {
-				recent[other] = all
-			}
-		}
-		p.attempts, p.swept = recent, now
-	}
-	all := slices.DeleteFunc(p.attempts[u], expired)
-	within := len(all) < limit
-	if within {
-		all = append(all, now)
-	}
-	p.attempts[u] = all
-	return within
-}
-
 // askAdmit counts an attempt at the user's home node, so that the limit holds across nodes.
 const askAdmit = "callcontrol.admit"
 
 func (f *Feature) answerAdmit(c *router.Ctx, _ []byte, reply func([]byte, error)) {
-	if f.policy.count(c.User(), int(f.router.Live().Int(setRate)), time.Now()) {
+	if f.attempts.Allow(c.User(), f.router.Live().Int(setRate), time.Now()) {
 		reply(nil, nil)
 		return
 	}
