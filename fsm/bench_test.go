@@ -19,12 +19,12 @@ const (
 	benchBody    = 300 // bytes of the first row; the others are small
 )
 
-var benchTable = fsm.NewTable("bench", fsm.Impersonal)
+var benchTable = fsm.NewTable[[]byte, []byte]("bench", fsm.Impersonal)
 
 // benchModule writes six new rows per entry, the first with the entry's full body. The keys sort after the existing
 // rows of one of 256 users.
 func benchModule(inserts bool) fsm.Module {
-	return fsm.Module{Name: "fsm/config", Tables: []*fsm.Table{benchTable}, Handlers: map[log.Kind]fsm.Handler{
+	return fsm.Module{Name: "fsm/config", Tables: []fsm.AnyTable{benchTable}, Handlers: map[log.Kind]fsm.Handler{
 		log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
 			for i := range benchRows {
 				value := e.Body[:24]

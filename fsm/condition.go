@@ -12,13 +12,13 @@ import (
 
 // Condition requires that a row is unchanged since the proposer read it (compare-and-swap). It prevents lost updates.
 type Condition struct {
-	Table *Table
+	Table AnyTable
 	Key   []byte
 	Tag   string // expected hash of the row, from TagOf; empty if the row must not exist
 }
 
 // TagOf returns a hash of a row's content, or "" if the row does not exist.
-func TagOf(r Reader, t *Table, key []byte) string {
+func TagOf(r Reader, t AnyTable, key []byte) string {
 	row, ok := r.Get(t, key)
 	if !ok {
 		return ""
@@ -59,7 +59,7 @@ func If(c Condition, changes ...*log.Entry) (*log.Entry, error) {
 	if err != nil {
 		return nil, err
 	}
-	return log.New(log.ChangeIf, &fsmpb.If{Table: c.Table.name, Key: c.Key, Tag: c.Tag, Changes: record}), nil
+	return log.New(log.ChangeIf, &fsmpb.If{Table: c.Table.Name(), Key: c.Key, Tag: c.Tag, Changes: record}), nil
 }
 
 // Conditions returns the state machine module that applies conditional (compare-and-swap) entries.
@@ -72,11 +72,11 @@ func changeIf(tx *Tx, e *log.Entry) error {
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	i := slices.IndexFunc(tx.m.tables, func(t *Table) bool { return t.name == body.Table })
+	i := slices.IndexFunc(tx.m.tables, func(t *Storage) bool { return t.name == body.Table })
 	if i < 0 {
 		return fault.New(fault.BadRequest, "change.if", body.Table, "there is no such table")
 	}
-	if TagOf(tx, tx.m.tables[i], body.Key) != body.Tag {
+	if TagOf(tx, tx.m.tables[i].declared, body.Key) != body.Tag {
 		return fault.New(fault.Stale, "change.if", string(body.Key), "somebody else changed this meanwhile: read it again")
 	}
 	changes, err := log.Decode(body.Changes)

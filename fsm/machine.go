@@ -49,7 +49,7 @@ func HandleEntry[T any, P Message[T]](apply func(tx *Tx, e *log.Entry, body P) e
 // Module holds the tables, handlers and hooks that a state package registers with a machine.
 type Module struct {
 	Name     string // package path relative to the repository root, such as "fsm/user"
-	Tables   []*Table
+	Tables   []AnyTable
 	Handlers map[log.Kind]Handler
 
 	// UserDeleted and UserDisabled are called in the transaction that deletes a user or disables the user's login,
@@ -101,7 +101,7 @@ type Module struct {
 	// that stores credentials or roles sets it, so that a restore does not revive them.
 	Revoked func(h History, c Change) Revocation
 	// RevokedBy lists the tables of other modules whose changes Revoked gets too, because they grant this module's rights.
-	RevokedBy []*Table
+	RevokedBy []AnyTable
 
 	// Redate is called before the replicated time is set back to now. It moves a bounded number of later timestamps to
 	// now and reports whether more remain, or returns why the time cannot be set back. It is nil if later timestamps in
@@ -133,9 +133,9 @@ type Machine struct {
 	log      log.Name
 	handlers map[log.Kind]Handler
 	keyless  map[log.Kind]bool
-	tables   []*Table
-	since    map[*Table]log.ClusterVersion // lowest cluster version at which each table may have rows
-	digests  map[*Table]uint64
+	tables   []*Storage
+	since    map[*Storage]log.ClusterVersion // lowest cluster version at which each table may have rows
+	digests  map[*Storage]uint64
 	applied  atomic.Uint64
 	writes   atomic.Uint64 // incremented before and after each store write: odd during a write
 	version  atomic.Uint32 // cluster version
@@ -148,8 +148,8 @@ type Machine struct {
 	watchers []func(index uint64, changes []Change)
 	reloads  []func()
 
-	revisions map[*Table]*atomic.Uint64 // like writes, for each table
-	memos     sync.Map                  // *Memo → its latest result
+	revisions map[*Storage]*atomic.Uint64 // like writes, for each table
+	memos     sync.Map                    // *Memo → its latest result
 
 	jumps        atomic.Pointer[[]Jump] // nil until the first probe
 	jumpsChanged bool                   // since the last commit
@@ -166,15 +166,15 @@ var (
 const IdempotencyWindow = 1 << 16
 
 var (
-	idempotencyKeys  = NewTable("idempotency", Naming(AfterPeriod, Internal)).Unwatched() // idempotency key → result of the entry
-	idempotencyOrder = NewTable("idempotency-order", Impersonal).Unwatched()              // (log index, position in the batch) → idempotency key; used to prune the oldest
+	idempotencyKeys  = NewTable[[]byte, []byte]("idempotency", Naming(AfterPeriod, Internal)).Unwatched() // idempotency key → result of the entry
+	idempotencyOrder = NewTable[[]byte, []byte]("idempotency-order", Impersonal).Unwatched()              // (log index, position in the batch) → idempotency key; used to prune the oldest
 )
 
 // New opens the state machine of one log on a store, which may hold earlier state. It panics if two modules register
 // the same entry kind or table, or if a module handles a kind that log.Kinds assigns to another package.
 func New(store Store, name log.Name, modules ...Module) (*Machine, error) {
-	m := &Machine{modules: modules, store: store, log: name, handlers: map[log.Kind]Handler{}, keyless: map[log.Kind]bool{}, digests: map[*Table]uint64{},
-		since: map[*Table]log.ClusterVersion{}, revisions: map[*Table]*atomic.Uint64{}, newest: log.NewestVersion}
+	m := &Machine{modules: modules, store: store, log: name, handlers: map[log.Kind]Handler{}, keyless: map[log.Kind]bool{}, digests: map[*Storage]uint64{},
+		since: map[*Storage]log.ClusterVersion{}, revisions: map[*Storage]*atomic.Uint64{}, newest: log.NewestVersion}
 	for _, mod := range modules {
 		m.register(mod)
 	}
@@ -200,13 +200,14 @@ func (m *Machine) register(mod Module) {
 		since = min(since, info.Since)
 	}
 	for _, t := range mod.Tables {
-		m.since[t] = max(since, t.since)
+		m.since[t.storage()] = max(since, t.storage().since)
 	}
 	m.addTables(mod.Tables...)
 }
 
-func (m *Machine) addTables(tables ...*Table) {
-	for _, t := range tables {
+func (m *Machine) addTables(tables ...AnyTable) {
+	for _, table := range tables {
+		t := table.storage()
 		for _, have := range m.tables {
 			if have.name == t.name {
 				panic("fsm: two tables named " + t.name)
@@ -271,7 +272,7 @@ func headOf(r StoreReader) ([]byte, error) {
 	return head, nil
 }
 
-func digestKey(t *Table) []byte {
+func digestKey(t *Storage) []byte {
 	return append(metaDigest[:len(metaDigest):len(metaDigest)], t.name...)
 }
 
@@ -298,7 +299,12 @@ func (m *Machine) OnApply(fn func(index uint64, changes []Change)) {
 func (m *Machine) OnReload(fn func()) { m.reloads = append(m.reloads, fn) }
 
 // Tables returns the tables in order of registration.
-func (m *Machine) Tables() []*Table { return slices.Clone(m.tables) }
+func (m *Machine) Tables() (all []AnyTable) {
+	for _, t := range m.tables {
+		all = append(all, t.declared)
+	}
+	return all
+}
 
 // Applied returns the index of the last applied record.
 func (m *Machine) Applied() uint64 { return m.applied.Load() }
@@ -460,7 +466,7 @@ func (m *Machine) Check(e *log.Entry) error {
 // commit stores the writes of one batch of entries, together with the applied index and the updated table checksums. It
 // then calls the OnApply callbacks.
 func (m *Machine) commit(index uint64, batch *overlay) {
-	ops, touched := m.ops[:0], make([]*Table, 0, 8)
+	ops, touched := m.ops[:0], make([]*Storage, 0, 8)
 	watched := batch.watchedRows()
 	changes, decoded := make([]Change, 0, watched), make([]atomic.Value, watched)
 	keys := make([]byte, 0, batch.keyBytes())
@@ -477,7 +483,7 @@ func (m *Machine) commit(index uint64, batch *overlay) {
 		}
 		ops = append(ops, Op{Key: full, Value: r.value, Delete: r.value == nil})
 		if !r.table.unwatched {
-			changes = append(changes, Change{Table: r.table, Key: full[len(r.table.prefix):], Before: before, After: r.value, Index: index, decoded: &decoded[len(changes)]})
+			changes = append(changes, Change{Table: r.table.declared, Key: full[len(r.table.prefix):], Before: before, After: r.value, Index: index, decoded: &decoded[len(changes)]})
 		}
 		m.digests[r.table] += rowHash(r.full, r.value) - rowHash(r.full, before)
 		touched = appendNew(touched, r.table)
@@ -506,7 +512,7 @@ func (m *Machine) commit(index uint64, batch *overlay) {
 	}
 }
 
-func appendNew(list []*Table, t *Table) []*Table {
+func appendNew(list []*Storage, t *Storage) []*Storage {
 	if slices.Contains(list, t) {
 		return list
 	}

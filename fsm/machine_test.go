@@ -16,8 +16,8 @@ import (
 )
 
 var (
-	toys  = fsm.NewTable("test.toys", fsm.Impersonal)
-	times = fsm.NewTable("test.times", fsm.Impersonal)
+	toys  = fsm.NewTable[[]byte, []byte]("test.toys", fsm.Impersonal)
+	times = fsm.NewTable[[]byte, []byte]("test.times", fsm.Impersonal)
 )
 
 var errToy = fault.Declare("test.toy", fault.Conflict, "%s is taken")
@@ -27,7 +27,7 @@ var errToy = fault.Declare("test.toy", fault.Conflict, "%s is taken")
 // and descending order), "time" and "version".
 func toy() fsm.Module {
 	return fsm.Module{
-		Name: "fsm/config", Tables: []*fsm.Table{toys, times},
+		Name: "fsm/config", Tables: []fsm.AnyTable{toys, times},
 		Handlers: map[log.Kind]fsm.Handler{log.SettingSet: applyToy},
 	}
 }
@@ -232,8 +232,8 @@ func TestChangesAreDecodedOnce(t *testing.T) {
 }
 
 func TestUnwatchedTablesAreStoredAndDigested(t *testing.T) {
-	index := fsm.NewTable("test.index", fsm.Impersonal).Unwatched()
-	r := fsmtest.New(t, fsm.Module{Name: "fsm/config", Tables: []*fsm.Table{index, toys},
+	index := fsm.NewTable[[]byte, []byte]("test.index", fsm.Impersonal).Unwatched()
+	r := fsmtest.New(t, fsm.Module{Name: "fsm/config", Tables: []fsm.AnyTable{index, toys},
 		Handlers: map[log.Kind]fsm.Handler{log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
 			tx.Put(index, []byte("i"), []byte("1"))
 			return applyToy(tx, e)
@@ -315,7 +315,7 @@ func TestInsert(t *testing.T) {
 		"deleted first": func(tx *fsm.Tx, key []byte) { tx.Delete(toys, key); tx.Insert(toys, key, []byte("1")) },
 	}
 	names := []string{"insert", "insert, put", "insert, gone", "deleted first"} // fixed order, unlike map iteration
-	r := fsmtest.New(t, fsm.Module{Name: "fsm/config", Tables: []*fsm.Table{toys}, Handlers: map[log.Kind]fsm.Handler{
+	r := fsmtest.New(t, fsm.Module{Name: "fsm/config", Tables: []fsm.AnyTable{toys}, Handlers: map[log.Kind]fsm.Handler{
 		log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
 			for _, name := range names {
 				steps[name](tx, fmt.Appendf(nil, "%016x.%s.%s", tx.Index(), name, e.Body))
@@ -599,7 +599,7 @@ func TestReloadNotifiesCaches(t *testing.T) {
 }
 
 func TestRegistrationMistakesPanic(t *testing.T) {
-	mod := func(name string, tables []*fsm.Table, kinds ...log.Kind) fsm.Module {
+	mod := func(name string, tables []fsm.AnyTable, kinds ...log.Kind) fsm.Module {
 		m := fsm.Module{Name: name, Tables: tables, Handlers: map[log.Kind]fsm.Handler{}}
 		for _, k := range kinds {
 			m.Handlers[k] = applyToy
@@ -611,9 +611,9 @@ func TestRegistrationMistakesPanic(t *testing.T) {
 		"unknown kind":  func() { _, _ = fsm.New(fsmtest.NewStore(), log.Control, mod("fsm/user", nil, 60_000)) },
 		"other log":     func() { _, _ = fsm.New(fsmtest.NewStore(), log.Message, toy()) },
 		"two handlers":  func() { _, _ = fsm.New(fsmtest.NewStore(), log.Control, toy(), mod("fsm/config", nil, log.SettingSet)) },
-		"two tables":    func() { _, _ = fsm.New(fsmtest.NewStore(), log.Control, toy(), mod("fsm/user", []*fsm.Table{toys})) },
-		"table name":    func() { fsm.NewTable("!bad", fsm.Impersonal) },
-		"no table name": func() { fsm.NewTable("", fsm.Impersonal) },
+		"two tables":    func() { _, _ = fsm.New(fsmtest.NewStore(), log.Control, toy(), mod("fsm/user", []fsm.AnyTable{toys})) },
+		"table name":    func() { fsm.NewTable[[]byte, []byte]("!bad", fsm.Impersonal) },
+		"no table name": func() { fsm.NewTable[[]byte, []byte]("", fsm.Impersonal) },
 	}
 	for name, fn := range tests {
 		t.Run(name, func(t *testing.T) {

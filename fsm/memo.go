@@ -60,7 +60,7 @@ func (s *readSet) current() bool {
 }
 
 // record adds a read of t, or of the machine's index or time if t is nil.
-func (s *readSet) record(t *Table) {
+func (s *readSet) record(t *Storage) {
 	counter := s.m.revisions[t]
 	if counter == nil {
 		s.seen = append(s.seen, revision{value: 1}) // never current
@@ -71,18 +71,18 @@ func (s *readSet) record(t *Table) {
 	}
 }
 
-func (s *readSet) Get(t *Table, key []byte) ([]byte, bool) {
-	s.record(t)
+func (s *readSet) Get(t AnyTable, key []byte) ([]byte, bool) {
+	s.record(t.storage())
 	return s.m.Get(t, key)
 }
 
-func (s *readSet) Scan(t *Table, prefix, from []byte, fn func(key, value []byte) bool) {
-	s.record(t)
+func (s *readSet) Scan(t AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
+	s.record(t.storage())
 	s.m.Scan(t, prefix, from, fn)
 }
 
-func (s *readSet) ScanBack(t *Table, prefix, before []byte, fn func(key, value []byte) bool) {
-	s.record(t)
+func (s *readSet) ScanBack(t AnyTable, prefix, before []byte, fn func(key, value []byte) bool) {
+	s.record(t.storage())
 	s.m.ScanBack(t, prefix, before, fn)
 }
 
@@ -97,7 +97,7 @@ func (s *readSet) Clock() Clock {
 }
 
 // countWrite increments the write counters of the store and of the given tables. Call it before and after a write.
-func (m *Machine) countWrite(tables []*Table) {
+func (m *Machine) countWrite(tables []*Storage) {
 	m.writes.Add(1)
 	for _, t := range tables {
 		if counter := m.revisions[t]; counter != nil {

@@ -7,14 +7,14 @@ import "slices"
 type overlay struct {
 	index   map[string]int // full store key, including the table prefix → position in the rows slice
 	rows    []row
-	order   []int            // indexes into the rows slice, in order of first write; makes all nodes report changes in the same order
-	byTable map[*Table][]int // table → indexes of its written rows in the rows slice; lets a scan skip the writes to other tables
-	undo    []undo           // undo log of the current entry
-	scratch []byte           // reusable buffer that holds the full key of the latest lookup
+	order   []int              // indexes into the rows slice, in order of first write; makes all nodes report changes in the same order
+	byTable map[*Storage][]int // table → indexes of its written rows in the rows slice; lets a scan skip the writes to other tables
+	undo    []undo             // undo log of the current entry
+	scratch []byte             // reusable buffer that holds the full key of the latest lookup
 }
 
 type row struct {
-	table   *Table
+	table   *Storage
 	full    string // the key with the table's prefix
 	stored  []byte // value in the store, or nil if the row is absent; valid only if the loaded field is true
 	value   []byte // new value, or nil for a deletion; valid only if the written field is true
@@ -31,13 +31,13 @@ type undo struct {
 }
 
 // find returns the position of a row in o.rows, adding the row if necessary.
-func (o *overlay) find(t *Table, key []byte) int {
+func (o *overlay) find(t *Storage, key []byte) int {
 	o.scratch = append(append(o.scratch[:0], t.prefix...), key...)
 	if i, ok := o.index[string(o.scratch)]; ok {
 		return i
 	}
 	if o.index == nil {
-		o.index, o.byTable = map[string]int{}, map[*Table][]int{}
+		o.index, o.byTable = map[string]int{}, map[*Storage][]int{}
 	}
 	full := string(o.scratch)
 	o.index[full] = len(o.rows)
@@ -46,7 +46,7 @@ func (o *overlay) find(t *Table, key []byte) int {
 }
 
 // get returns a row's current value; nil if it is absent.
-func (o *overlay) get(s StoreReader, t *Table, key []byte) []byte {
+func (o *overlay) get(s StoreReader, t *Storage, key []byte) []byte {
 	r := &o.rows[o.find(t, key)]
 	if r.written {
 		return r.value
@@ -67,7 +67,7 @@ func (r *row) load(s StoreReader, full []byte) []byte {
 	return r.stored
 }
 
-func (o *overlay) put(t *Table, key, value []byte, fresh bool) {
+func (o *overlay) put(t *Storage, key, value []byte, fresh bool) {
 	i := o.find(t, key)
 	r := &o.rows[i]
 	o.undo = append(o.undo, undo{i, r.value, r.written})

@@ -1,7 +1,5 @@
 package fsm
 
-import "google.golang.org/protobuf/proto"
-
 // Personal declares whose personal data a table holds, what ends it, and how a request for access answers for it.
 // The tests of erasure and `muster user export` derive their lists of tables from it.
 type Personal struct {
@@ -46,21 +44,18 @@ const (
 
 // Access says how the answer to a user's request for access treats a table.
 type Access struct {
-	Row      proto.Message // the type of the rows that are Shown
 	Shown    bool
 	Withheld string // the reason, which the answer gives whether or not the user has rows
 }
 
-// Shown puts the user's rows into the answer. row is an empty value of their type, or nil if they are text.
-func Shown(row proto.Message) Access { return Access{Row: row, Shown: true} }
-
-// The other kinds of access.
+// The kinds of access.
 var (
-	Exported     = Access{} // the feature's userdata.Kind writes it
+	Shown        = Access{Shown: true} // the user's rows, which must be text or protobuf messages, go into the answer
+	Exported     = Access{}            // the feature's userdata.Kind writes it
 	Internal     = Access{Withheld: "an index, or bookkeeping without content"}
 	Credential   = Access{Withheld: "credentials and login sessions"}
 	Confidential = Access{Withheld: "it concerns other users or investigations; a compliance officer must review it"}
 )
 
 // Personal returns the table's declaration.
-func (t *Table) Personal() Personal { return t.personal }
+func (t *Table[K, V]) Personal() Personal { return t.s.personal }

@@ -16,11 +16,11 @@ const (
 // precedes the current batch is read from r.
 //
 // Rows can be as old as the pass, so do not keep the Reader. It is not safe for concurrent use, nor for a Tx that writes.
-func ReadAhead(r Reader) Reader { return &readAhead{Reader: r, batches: map[*Table]*rowBatch{}} }
+func ReadAhead(r Reader) Reader { return &readAhead{Reader: r, batches: map[*Storage]*rowBatch{}} }
 
 type readAhead struct {
 	Reader
-	batches map[*Table]*rowBatch
+	batches map[*Storage]*rowBatch
 }
 
 // rowBatch has all rows of a table from first to its last key, or to the table's end.
@@ -31,11 +31,11 @@ type rowBatch struct {
 }
 
 // Get implements Reader.
-func (r *readAhead) Get(t *Table, key []byte) ([]byte, bool) {
-	b := r.batches[t]
+func (r *readAhead) Get(t AnyTable, key []byte) ([]byte, bool) {
+	b := r.batches[t.storage()]
 	if b == nil || b.endsBefore(key) {
 		b = scanBatch(r.Reader, t, key)
-		r.batches[t] = b
+		r.batches[t.storage()] = b
 	}
 	if bytes.Compare(key, b.first) < 0 {
 		return r.Reader.Get(t, key)
@@ -52,7 +52,7 @@ func (b *rowBatch) endsBefore(key []byte) bool {
 	return !b.reachesEnd && bytes.Compare(key, b.keys[len(b.keys)-1]) > 0
 }
 
-func scanBatch(r Reader, t *Table, first []byte) *rowBatch {
+func scanBatch(r Reader, t AnyTable, first []byte) *rowBatch {
 	b := &rowBatch{first: bytes.Clone(first), reachesEnd: true}
 	size := 0
 	r.Scan(t, nil, b.first, func(key, value []byte) bool {

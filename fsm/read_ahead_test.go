@@ -17,7 +17,7 @@ type countedRows struct {
 	reads int
 }
 
-func (c *countedRows) Get(_ *fsm.Table, key []byte) ([]byte, bool) {
+func (c *countedRows) Get(_ fsm.AnyTable, key []byte) ([]byte, bool) {
 	c.reads++
 	if _, found := slices.BinarySearchFunc(c.keys, key, bytes.Compare); !found {
 		return nil, false
@@ -25,7 +25,7 @@ func (c *countedRows) Get(_ *fsm.Table, key []byte) ([]byte, bool) {
 	return key, true
 }
 
-func (c *countedRows) Scan(_ *fsm.Table, _, from []byte, fn func(key, value []byte) bool) {
+func (c *countedRows) Scan(_ fsm.AnyTable, _, from []byte, fn func(key, value []byte) bool) {
 	c.reads++
 	first, _ := slices.BinarySearchFunc(c.keys, from, bytes.Compare)
 

@@ -36,7 +36,7 @@ type rowOf[T any] interface {
 }
 
 // UpdateRows calls change for each row of a table, and saves the row if it returns true.
-func UpdateRows[T any, Row rowOf[T]](tx *Tx, t *Table, change func(Row) bool) {
+func UpdateRows[T any, Row rowOf[T]](tx *Tx, t AnyTable, change func(Row) bool) {
 	tx.Scan(t, nil, nil, func(k, v []byte) bool {
 		row := Row(new(T))
 		if Decode(t, v, row); change(row) {
@@ -47,7 +47,7 @@ func UpdateRows[T any, Row rowOf[T]](tx *Tx, t *Table, change func(Row) bool) {
 }
 
 // AnyRow reports whether a row of a table matches.
-func AnyRow[T any, Row rowOf[T]](r Reader, t *Table, match func(Row) bool) (found bool) {
+func AnyRow[T any, Row rowOf[T]](r Reader, t AnyTable, match func(Row) bool) (found bool) {
 	r.Scan(t, nil, nil, func(_, v []byte) bool {
 		row := Row(new(T))
 		Decode(t, v, row)

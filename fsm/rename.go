@@ -49,7 +49,7 @@ func KeepRows(*Tx, string) error { return nil }
 
 // MoveRows returns a RenameHook that moves a user's rows to the new JID in the given tables. Their keys must start with
 // the JID, and their values must not contain it.
-func MoveRows(tables ...*Table) RenameHook {
+func MoveRows(tables ...AnyTable) RenameHook {
 	return func(tx *Tx, from, to string) error {
 		for _, t := range tables {
 			tx.MovePrefix(t, from, to)
@@ -59,7 +59,7 @@ func MoveRows(tables ...*Table) RenameHook {
 }
 
 // Move changes the key of a row, if the row exists. It overwrites any row that already has the new key.
-func (tx *Tx) Move(t *Table, from, to []byte) {
+func (tx *Tx) Move(t AnyTable, from, to []byte) {
 	if value, ok := tx.Get(t, from); ok {
 		tx.Delete(t, from)
 		tx.Put(t, to, bytes.Clone(value))
@@ -68,7 +68,7 @@ func (tx *Tx) Move(t *Table, from, to []byte) {
 
 // MovePrefix replaces the first component of row keys, typically a JID. For example, MovePrefix(t, "a", "b") moves the
 // row at Key("a") to Key("b"), and every row at Key("a", x) to Key("b", x).
-func (tx *Tx) MovePrefix(t *Table, from, to string) {
+func (tx *Tx) MovePrefix(t AnyTable, from, to string) {
 	tx.Move(t, []byte(from), []byte(to))
 	for _, key := range Keys(tx, t, Prefix(from)) {
 		tx.Move(t, key, append([]byte(to), key[len(from):]...))
@@ -76,7 +76,7 @@ func (tx *Tx) MovePrefix(t *Table, from, to string) {
 }
 
 // Keys returns the keys that start with prefix, in order.
-func Keys(r Reader, t *Table, prefix []byte) (keys [][]byte) {
+func Keys(r Reader, t AnyTable, prefix []byte) (keys [][]byte) {
 	r.Scan(t, prefix, nil, func(k, _ []byte) bool {
 		keys = append(keys, bytes.Clone(k))
 		return true
@@ -90,9 +90,9 @@ func Keys(r Reader, t *Table, prefix []byte) (keys [][]byte) {
 // The table may have rows that are older than the index, so the index is built from all rows: by Tx.BuildMentions, or
 // below log.RenameIndexes by the first lookup. From then on, Tx updates it on every write.
 type Mentions struct {
-	Table *Table // the index, keyed by (bare JID, key of the referring row); it must be listed in Module.Tables
+	Table *Table[[]byte, None] // the index, keyed by (bare JID, key of the referring row); it must be listed in Module.Tables
 
-	of   *Table
+	of   AnyTable
 	jids func(key, value []byte) []string
 }
 
@@ -101,9 +101,9 @@ var indexBuiltKey = []byte("/built")
 
 // NewMentions declares a reverse index from JIDs to the rows of a table. The jids function returns the bare or full
 // JIDs that a row refers to.
-func NewMentions(name string, since log.ClusterVersion, of *Table, jids func(key, value []byte) []string) *Mentions {
-	of.index = &Mentions{NewTable(name, ByKey(1, WithAccount, Internal)).Since(since), of, jids}
-	return of.index
+func NewMentions(name string, since log.ClusterVersion, of AnyTable, jids func(key, value []byte) []string) *Mentions {
+	of.storage().index = &Mentions{NewTable[[]byte, None](name, ByKey(1, WithAccount, Internal)).Since(since), of, jids}
+	return of.storage().index
 }
 
 // Rows returns the keys of the rows that refer to the given user.
@@ -151,7 +151,7 @@ func (m *Mentions) keys(key, value []byte) (all [][]byte) {
 
 // update adjusts the index for a row that is about to be written. A nil value means that the row is being deleted.
 func (m *Mentions) update(tx *Tx, key, value []byte) {
-	if tx.Version() < m.Table.since {
+	if tx.Version() < m.Table.s.since {
 		return
 	}
 	if _, ok := tx.Get(m.Table, indexBuiltKey); !ok {

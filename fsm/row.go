@@ -10,7 +10,7 @@ import (
 
 // Load decodes the row of t at key into m and reports whether there is one.
 // A row that cannot be decoded is a broken invariant: Load then panics.
-func Load(r Reader, t *Table, key []byte, m proto.Message) bool {
+func Load(r Reader, t AnyTable, key []byte, m proto.Message) bool {
 	b, ok := r.Get(t, key)
 	if ok {
 		Decode(t, b, m)
@@ -20,8 +20,8 @@ func Load(r Reader, t *Table, key []byte, m proto.Message) bool {
 
 // Decode unmarshals a raw row value of table t, as found in a Scan callback or a Change, into m. It panics on a corrupt
 // row.
-func Decode(t *Table, value []byte, m proto.Message) {
-	must(proto.Unmarshal(value, m), "fsm.decode", t.name)
+func Decode(t AnyTable, value []byte, m proto.Message) {
+	must(proto.Unmarshal(value, m), "fsm.decode", t.Name())
 }
 
 // Message is the constraint for a pointer to the protobuf message T.
@@ -32,7 +32,7 @@ type Message[T any] interface {
 
 // Rows returns the decoded rows of t whose keys begin with prefix, in key order. A key is valid only during its
 // iteration; a row belongs to the caller. It panics on a corrupt row.
-func Rows[T any, P Message[T]](r Reader, t *Table, prefix []byte) iter.Seq2[[]byte, P] {
+func Rows[T any, P Message[T]](r Reader, t AnyTable, prefix []byte) iter.Seq2[[]byte, P] {
 	return func(yield func([]byte, P) bool) {
 		r.Scan(t, prefix, nil, func(key, value []byte) bool {
 			row := P(new(T))
@@ -51,10 +51,10 @@ type Field struct {
 
 // EachField calls fn for each field of a raw row of table t. Use it where a profile shows that Decode costs too much.
 // It panics on a corrupt row.
-func EachField(t *Table, row []byte, fn func(Field)) {
+func EachField(t AnyTable, row []byte, fn func(Field)) {
 	for at := 0; at < len(row); {
 		number, kind, tag := protowire.ConsumeTag(row[at:])
-		must(protowire.ParseError(tag), "fsm.decode", t.name)
+		must(protowire.ParseError(tag), "fsm.decode", t.Name())
 		at += tag
 		f, n := Field{Number: number}, 0
 		switch kind {
@@ -67,14 +67,14 @@ func EachField(t *Table, row []byte, fn func(Field)) {
 		default:
 			n = protowire.ConsumeFieldValue(number, kind, row[at:])
 		}
-		must(protowire.ParseError(n), "fsm.decode", t.name)
+		must(protowire.ParseError(n), "fsm.decode", t.Name())
 		at += n
 		fn(f)
 	}
 }
 
 // FindField returns the last field with a number in a raw row of table t, or the zero Field. It panics on a corrupt row.
-func FindField(t *Table, row []byte, number int32) (found Field) {
+func FindField(t AnyTable, row []byte, number int32) (found Field) {
 	EachField(t, row, func(f Field) {
 		if int32(f.Number) == number {
 			found = f
@@ -84,7 +84,7 @@ func FindField(t *Table, row []byte, number int32) (found Field) {
 }
 
 // Save encodes m as the row of t at key.
-func (tx *Tx) Save(t *Table, key []byte, m proto.Message) { tx.Put(t, key, Encode(m)) }
+func (tx *Tx) Save(t AnyTable, key []byte, m proto.Message) { tx.Put(t, key, Encode(m)) }
 
 // Encode encodes a row or a result deterministically, so that all nodes produce the same bytes.
 func Encode(m proto.Message) []byte {

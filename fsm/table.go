@@ -2,112 +2,163 @@ package fsm
 
 import (
 	"bytes"
+	"fmt"
 	"strings"
-	"sync/atomic"
 
 	"muster/log"
 )
 
-// Table is a named set of key-value rows in the replicated state. Each table has a digest: a checksum of its rows,
-// which nodes compare to detect divergence. Declare each table once, as a package variable, because a Change identifies
-// its table by pointer.
-type Table struct {
-	name   string
-	prefix []byte
-	since  log.ClusterVersion
-	index  *Mentions // reverse index from JIDs to this table's rows; nil if there is none
-
-	personal  Personal
-	unwatched bool
+// Table is a named set of rows of type V in the replicated state, ordered by their stored keys of type K. Each table has
+// a digest: a checksum of its rows, which nodes compare to detect divergence. Declare each table once, as a package
+// variable. A key or row that cannot be decoded is a broken invariant: reading then panics.
+type Table[K, V any] struct {
+	s    *Storage
+	keys codec[K]
+	rows codec[V]
 }
 
-// NewTable declares a table. The name is stable: it is part of every stored key.
-func NewTable(name string, personal Personal) *Table {
+// AnyTable is a Table of any types.
+type AnyTable interface {
+	Name() string
+	Personal() Personal
+	// Bytes returns a view of the stored keys and rows, for code that handles all tables alike.
+	Bytes() *Table[[]byte, []byte]
+	// Row decodes a stored row.
+	Row(stored []byte) any
+	// Check returns an error unless a stored key and row decode, and encode to the same bytes again.
+	Check(key, row []byte) error
+
+	storage() *Storage
+}
+
+// NewTable declares a table. The name is stable: it is part of every stored key. So are the layouts of K and V:
+//
+//   - A pointer to a protobuf message is encoded deterministically.
+//   - A string or []byte is stored as it is. A []byte that is read must not be modified, and one from an iterator is valid
+//     only during its iteration.
+//   - A uint8, uint32, uint64 or int64 is big-endian, and a byte array is stored as it is.
+//   - A struct is its fields in order, which must be exported. A zero byte follows each string but the last field, so
+//     such a string must not contain one; JIDs and names never do. Only the last field may be a []byte.
+//   - A type that implements Encoding has its own layout.
+func NewTable[K, V any](name string, personal Personal) *Table[K, V] {
 	if name == "" || strings.IndexByte(name, 0) >= 0 || strings.IndexByte(name, 0xff) >= 0 || name[0] == '!' {
 		panic("fsm: bad table name " + name)
 	}
-	return &Table{name: name, prefix: append([]byte(name), 0), personal: personal}
+
+	t := &Table[K, V]{&Storage{name: name, prefix: append([]byte(name), 0), personal: personal}, codecOf[K](), codecOf[V]()}
+	t.s.declared = t
+	return t
 }
 
 // Since declares that the table was added to an existing module in cluster version v. Below that version, handlers must
 // not write to the table, and nodes leave it out when they compare table checksums.
-func (t *Table) Since(v log.ClusterVersion) *Table {
-	t.since = v
+func (t *Table[K, V]) Since(v log.ClusterVersion) *Table[K, V] {
+	t.s.since = v
 	return t
 }
 
 // Unwatched excludes the table's changes from those passed to Machine.OnApply callbacks. Use it for frequently written
 // internal tables, such as indexes.
-func (t *Table) Unwatched() *Table {
-	t.unwatched = true
+func (t *Table[K, V]) Unwatched() *Table[K, V] {
+	t.s.unwatched = true
 	return t
 }
 
-// Name returns the table's name.
-func (t *Table) Name() string { return t.name }
-
-func (t *Table) key(k []byte) []byte {
-	return append(append(make([]byte, 0, len(t.prefix)+len(k)), t.prefix...), k...)
+// As declares a view of the same rows with other types: for one kind of row in a table that has several, or with V2 =
+// []byte to read single fields with EachField. Modules and watchers name the table itself, never a view.
+func (t *Table[K, V]) As[K2, V2 any]() *Table[K2, V2] {
+	return &Table[K2, V2]{t.s, codecOf[K2](), codecOf[V2]()}
 }
 
-// Key joins the parts of a composite key. Parts must not contain a zero byte; JIDs and names never do.
-func Key(parts ...string) []byte { return []byte(strings.Join(parts, "\x00")) }
+// Name returns the table's name.
+func (t *Table[K, V]) Name() string { return t.s.name }
 
-// Prefix returns the prefix of all composite keys that start with the given parts.
-func Prefix(parts ...string) []byte { return append(Key(parts...), 0) }
+// Get returns a row and whether it exists. A missing row is the zero value, or an empty protobuf message, never nil.
+func (t *Table[K, V]) Get(r Reader, key K) (V, bool) {
+	return t.rowOrAbsent(r.Get(t, t.keys.encode(key)))
+}
 
-// SplitKey undoes Key.
-func SplitKey(key []byte) []string { return strings.Split(string(key), "\x00") }
+// Value is Get for a caller to whom a missing row is an empty one.
+func (t *Table[K, V]) Value(r Reader, key K) V {
+	row, _ := t.Get(r, key)
+	return row
+}
 
-// prefixEnd returns the smallest key that is greater than every key with this prefix.
-func prefixEnd(prefix []byte) []byte {
-	end := bytes.Clone(prefix)
-	for i := len(end) - 1; i >= 0; i-- {
-		if end[i] != 0xff {
-			end[i]++
-			return end[:i+1]
-		}
+// Has reports whether a row exists, without decoding it.
+func (t *Table[K, V]) Has(r Reader, key K) bool {
+	_, ok := r.Get(t, t.keys.encode(key))
+	return ok
+}
+
+// Put writes a row.
+func (t *Table[K, V]) Put(tx *Tx, key K, row V) { tx.Put(t, t.keys.encode(key), t.rows.encode(row)) }
+
+// Add writes an empty row, as in a table of None.
+func (t *Table[K, V]) Add(tx *Tx, key K) { t.Put(tx, key, t.rows.absent()) }
+
+// Insert is a faster Put for a row that is certain to be new, because its key contains the current log index. Insert
+// does not read the previous row from the store. If the row does exist, the table's digest becomes wrong.
+func (t *Table[K, V]) Insert(tx *Tx, key K, row V) {
+	tx.Insert(t, t.keys.encode(key), t.rows.encode(row))
+}
+
+// Delete removes a row, if there is one.
+func (t *Table[K, V]) Delete(tx *Tx, key K) { tx.Delete(t, t.keys.encode(key)) }
+
+// PutOrDelete writes a row, or deletes it if keep is false.
+func (t *Table[K, V]) PutOrDelete(tx *Tx, key K, row V, keep bool) {
+	if keep {
+		t.Put(tx, key, row)
+	} else {
+		t.Delete(tx, key)
+	}
+}
+
+// Move changes the key of a row, if the row exists. It overwrites any row that already has the new key.
+func (t *Table[K, V]) Move(tx *Tx, from, to K) { tx.Move(t, t.keys.encode(from), t.keys.encode(to)) }
+
+// EncodeKey returns a key as it is stored, for a cursor or a reference in another row.
+func (t *Table[K, V]) EncodeKey(key K) []byte { return t.keys.encode(key) }
+
+// DecodeKey undoes EncodeKey.
+func (t *Table[K, V]) DecodeKey(stored []byte) K {
+	key, err := t.keys.decode(stored)
+	must(err, "fsm.decode", t.s.name)
+	return key
+}
+
+// Decode decodes a stored row.
+func (t *Table[K, V]) Decode(stored []byte) V {
+	row, err := t.rows.decode(stored)
+	must(err, "fsm.decode", t.s.name)
+	return row
+}
+
+func (t *Table[K, V]) rowOrAbsent(stored []byte, exists bool) (V, bool) {
+	if !exists {
+		return t.rows.absent(), false
+	}
+	return t.Decode(stored), true
+}
+
+// Bytes implements AnyTable.
+func (t *Table[K, V]) Bytes() *Table[[]byte, []byte] { return t.As[[]byte, []byte]() }
+
+// Row implements AnyTable.
+func (t *Table[K, V]) Row(stored []byte) any { return t.Decode(stored) }
+
+// Check implements AnyTable.
+func (t *Table[K, V]) Check(key, row []byte) error {
+	k, err := t.keys.decode(key)
+	if err != nil || !bytes.Equal(t.keys.encode(k), key) {
+		return fmt.Errorf("table %s: the key %q is no %T", t.s.name, key, k)
+	}
+
+	v, err := t.rows.decode(row)
+	if err != nil || !bytes.Equal(t.rows.encode(v), row) {
+		return fmt.Errorf("table %s: the row %q at %q is no %T", t.s.name, row, key, v)
 	}
 	return nil
 }
 
-// Reader reads the tables at some applied index. Machine, Tx and View are Readers.
-// A store that cannot be read is a broken invariant: reading then panics.
-type Reader interface {
-	// Get returns the row of t at key and whether it exists. The caller must not modify the returned bytes.
-	Get(t *Table, key []byte) ([]byte, bool)
-	// Scan calls fn in key order for the rows of t whose key begins with prefix, until fn returns false. The from
-	// argument, if not nil, is an inclusive lower bound. The slices passed to fn are valid only during that call.
-	Scan(t *Table, prefix, from []byte, fn func(key, value []byte) bool)
-	// ScanBack is like Scan, but in descending key order. The before argument, if not nil, is an exclusive upper bound.
-	ScanBack(t *Table, prefix, before []byte, fn func(key, value []byte) bool)
-	// Index returns the log index of the last entry applied to these rows.
-	Index() uint64
-	// Clock returns the replicated time of these rows.
-	Clock() Clock
-}
-
-// Change is one row that an entry changed.
-type Change struct {
-	Table  *Table
-	Key    []byte
-	Before []byte // old value; nil if the row is new
-	After  []byte // new value; nil if the row was deleted
-	Index  uint64 // log index of the entry
-
-	decoded *atomic.Value // caches the result of Decoded; nil if the Change was not created by a Machine
-}
-
-// Decoded returns decode(c) and caches the result, so that a change is decoded only once for all OnApply callbacks.
-// Callers share the result and must not modify it.
-func Decoded[T any](c Change, decode func(Change) *T) *T {
-	if c.decoded == nil {
-		return decode(c)
-	}
-	v, ok := c.decoded.Load().(*T)
-	if !ok {
-		v = decode(c)
-		c.decoded.Store(v)
-	}
-	return v
-}
+func (t *Table[K, V]) storage() *Storage { return t.s }

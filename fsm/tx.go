@@ -87,34 +87,34 @@ func CheckRevision(e *log.Entry, actual uint64) error {
 }
 
 // Get implements Reader.
-func (tx *Tx) Get(t *Table, key []byte) ([]byte, bool) {
-	value := tx.rows.get(tx.m.store, t, key)
+func (tx *Tx) Get(t AnyTable, key []byte) ([]byte, bool) {
+	value := tx.rows.get(tx.m.store, t.storage(), key)
 	return value, value != nil
 }
 
 // Put writes a row. A nil or empty value stores an empty row; it does not delete.
-func (tx *Tx) Put(t *Table, key, value []byte) {
+func (tx *Tx) Put(t AnyTable, key, value []byte) {
 	if value == nil {
 		value = []byte{}
 	}
-	tx.write(t, key, value, false)
+	tx.write(t.storage(), key, value, false)
 }
 
 // Insert is a faster Put for a row that is certain to be new, because its key contains the current log index. Insert
 // does not read the previous value from the store. If the row does exist, the table's digest (checksum) becomes wrong.
-func (tx *Tx) Insert(t *Table, key, value []byte) {
+func (tx *Tx) Insert(t AnyTable, key, value []byte) {
 	if value == nil {
 		value = []byte{}
 	}
-	tx.write(t, key, value, true)
+	tx.write(t.storage(), key, value, true)
 }
 
 // Delete removes a row, if there is one.
-func (tx *Tx) Delete(t *Table, key []byte) {
-	tx.write(t, key, nil, false)
+func (tx *Tx) Delete(t AnyTable, key []byte) {
+	tx.write(t.storage(), key, nil, false)
 }
 
-func (tx *Tx) write(t *Table, key, value []byte, fresh bool) {
+func (tx *Tx) write(t *Storage, key, value []byte, fresh bool) {
 	if t.index != nil {
 		t.index.update(tx, key, value)
 	}
@@ -122,7 +122,8 @@ func (tx *Tx) write(t *Table, key, value []byte, fresh bool) {
 }
 
 // Scan implements Reader. Rows that fn writes while scanning are not seen by the same scan.
-func (tx *Tx) Scan(t *Table, prefix, from []byte, fn func(key, value []byte) bool) {
+func (tx *Tx) Scan(table AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
+	t := table.storage()
 	lower, upper := bounds(t, prefix, from)
 	tx.merge(t, tx.pending(t, lower, upper), func(visit func(k, v []byte) bool) error {
 		return tx.m.store.Scan(lower, upper, visit)
@@ -130,7 +131,8 @@ func (tx *Tx) Scan(t *Table, prefix, from []byte, fn func(key, value []byte) boo
 }
 
 // ScanBack implements Reader. Rows that fn writes while scanning are not seen by the same scan.
-func (tx *Tx) ScanBack(t *Table, prefix, before []byte, fn func(key, value []byte) bool) {
+func (tx *Tx) ScanBack(table AnyTable, prefix, before []byte, fn func(key, value []byte) bool) {
+	t := table.storage()
 	lower, upper := boundsBack(t, prefix, before)
 	pending := tx.pending(t, lower, upper)
 	slices.Reverse(pending)
@@ -142,7 +144,7 @@ func (tx *Tx) ScanBack(t *Table, prefix, before []byte, fn func(key, value []byt
 // merge lets a scan see writes that are not in the store yet. It interleaves these pending rows with the stored rows
 // and calls fn for each. A pending row replaces a stored row with the same key. Both sequences must be sorted in scan
 // order: ahead(a, b) reports whether key a comes before key b.
-func (tx *Tx) merge(t *Table, pending []pendingRow, scan func(visit func(k, v []byte) bool) error, ahead func(a, b string) bool, fn func(key, value []byte) bool) {
+func (tx *Tx) merge(t *Storage, pending []pendingRow, scan func(visit func(k, v []byte) bool) error, ahead func(a, b string) bool, fn func(key, value []byte) bool) {
 	ok := true
 	emit := func(full string, value []byte) bool {
 		if value != nil {
@@ -176,7 +178,7 @@ type pendingRow struct {
 }
 
 // pending returns the uncommitted rows of a table's key range in order.
-func (tx *Tx) pending(t *Table, lower, upper []byte) []pendingRow {
+func (tx *Tx) pending(t *Storage, lower, upper []byte) []pendingRow {
 	var out []pendingRow
 	for _, i := range tx.rows.byTable[t] {
 		if r := &tx.rows.rows[i]; r.full >= string(lower) && (upper == nil || r.full < string(upper)) {
@@ -187,7 +189,7 @@ func (tx *Tx) pending(t *Table, lower, upper []byte) []pendingRow {
 	return out
 }
 
-func bounds(t *Table, prefix, from []byte) (lower, upper []byte) {
+func bounds(t *Storage, prefix, from []byte) (lower, upper []byte) {
 	lower = t.key(prefix)
 	upper = prefixEnd(lower)
 	if from != nil {
@@ -198,7 +200,7 @@ func bounds(t *Table, prefix, from []byte) (lower, upper []byte) {
 	return lower, upper
 }
 
-func boundsBack(t *Table, prefix, before []byte) (lower, upper []byte) {
+func boundsBack(t *Storage, prefix, before []byte) (lower, upper []byte) {
 	lower = t.key(prefix)
 	upper = prefixEnd(lower)
 	if before != nil {

@@ -151,11 +151,11 @@ func benchCluster(b *testing.B, name string, n int) []*Group {
 	return groups
 }
 
-var benchTable = fsm.NewTable("bench", fsm.Impersonal)
+var benchTable = fsm.NewTable[[]byte, []byte]("bench", fsm.Impersonal)
 
 // benchModule writes one row for each entry.
 func benchModule() fsm.Module {
-	return fsm.Module{Name: "fsm/config", Tables: []*fsm.Table{benchTable}, Handlers: map[log.Kind]fsm.Handler{
+	return fsm.Module{Name: "fsm/config", Tables: []fsm.AnyTable{benchTable}, Handlers: map[log.Kind]fsm.Handler{
 		log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
 			tx.Put(benchTable, fmt.Appendf(nil, "%016x%s", tx.Index(), e.Body[:8]), e.Body)
 			return nil

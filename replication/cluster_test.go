@@ -393,7 +393,7 @@ func TestBackupAndRestore(t *testing.T) {
 	until(t, "a snapshot, once the promotion is applied", func() bool { return fresh.group.Snapshot(t.Context()) == nil })
 }
 
-func sameRows(t *testing.T, a, b fsm.Reader, table *fsm.Table) {
+func sameRows(t *testing.T, a, b fsm.Reader, table fsm.AnyTable) {
 	t.Helper()
 	rows := map[string]string{}
 	a.Scan(table, nil, nil, func(k, v []byte) bool { rows[string(k)] = string(v); return true })

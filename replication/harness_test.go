@@ -27,11 +27,11 @@ import (
 )
 
 // kv is the test machine's only table.
-var kv = fsm.NewTable("test.kv", fsm.Impersonal)
+var kv = fsm.NewTable[[]byte, []byte]("test.kv", fsm.Impersonal)
 
 // kvModule puts ("key=value") with SettingSet and refuses keys that begin with "!".
 func kvModule() fsm.Module {
-	return fsm.Module{Name: "fsm/config", Tables: []*fsm.Table{kv}, Handlers: map[log.Kind]fsm.Handler{
+	return fsm.Module{Name: "fsm/config", Tables: []fsm.AnyTable{kv}, Handlers: map[log.Kind]fsm.Handler{
 		log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
 			if len(e.Body) > 0 && e.Body[0] == '!' {
 				return errors.New("refused")

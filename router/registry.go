@@ -84,7 +84,7 @@ type Registry struct {
 	copier           Copier
 	iqInterceptors   []func(*Ctx, *stanza.Packet) bool
 	onRow            []func(presencestore.Change)
-	watches          map[*fsm.Table][]func(fsm.Change) // change handlers per table, for both the control log and the message log; table names are unique across the two
+	watches          map[fsm.AnyTable][]func(fsm.Change) // change handlers per table, for both the control log and the message log; table names are unique across the two
 	services         []*ServiceDomain
 	callHandlers     map[string]CallHandler
 	nodeCallHandlers map[string]NodeCallHandler
@@ -98,7 +98,7 @@ type Registry struct {
 }
 
 func newRegistry(r *Router) *Registry {
-	return &Registry{router: r, iq: map[iqKey]IQHandler{}, unknownUserIQ: map[iqKey]func(*stanza.Packet) *stanza.Packet{}, callHandlers: map[string]CallHandler{}, nodeCallHandlers: map[string]NodeCallHandler{}, atBind: map[FeatureRequest]Attr{}, watches: map[*fsm.Table][]func(fsm.Change){},
+	return &Registry{router: r, iq: map[iqKey]IQHandler{}, unknownUserIQ: map[iqKey]func(*stanza.Packet) *stanza.Packet{}, callHandlers: map[string]CallHandler{}, nodeCallHandlers: map[string]NodeCallHandler{}, atBind: map[FeatureRequest]Attr{}, watches: map[fsm.AnyTable][]func(fsm.Change){},
 		identities: map[Scope][]Identity{}, features: map[Scope][]string{}, forms: map[Scope][]func() []byte{},
 		items: map[Scope][]func(*Ctx) []Item{}, conditionalFeatures: map[Scope][]conditional{}, revise: map[Scope][]func([]string) []string{}}
 }
@@ -201,7 +201,7 @@ func (g *Registry) OnRow(fn func(c presencestore.Change)) { g.onRow = append(g.o
 
 // Watch registers fn to run for every change to a table of the replicated state, in log order. fn runs on a router
 // goroutine, separately from the Raft state machine. It must not block, and should pass any work to actors.
-func (g *Registry) Watch(t *fsm.Table, fn func(c fsm.Change)) {
+func (g *Registry) Watch(t fsm.AnyTable, fn func(c fsm.Change)) {
 	g.watches[t] = append(g.watches[t], fn)
 }
 

@@ -60,7 +60,7 @@ type digests struct {
 // logState is a copy of a state machine.
 type logState struct {
 	digests
-	rows map[*fsm.Table]map[string]string
+	rows map[fsm.AnyTable]map[string]string
 }
 
 func copyState(t *testing.T, name log.Name, m *fsm.Machine) logState {
@@ -69,7 +69,7 @@ func copyState(t *testing.T, name log.Name, m *fsm.Machine) logState {
 	if err != nil {
 		t.Fatal(err)
 	}
-	s := logState{digests{index, map[string]string{}}, map[*fsm.Table]map[string]string{}}
+	s := logState{digests{index, map[string]string{}}, map[fsm.AnyTable]map[string]string{}}
 	for _, d := range tables {
 		if d.Digest != 0 {
 			s.Tables[d.Table] = fmt.Sprintf("%016x", d.Digest)
@@ -212,7 +212,7 @@ func expectDigests(t *testing.T, name log.Name, got, want digests) {
 }
 
 // expectKept checks that the running node has each of the rows, byte for byte, except in the tables that may change.
-func expectKept(t *testing.T, r *rig, name log.Name, rows map[*fsm.Table]map[string]string, mayChange []string) {
+func expectKept(t *testing.T, r *rig, name log.Name, rows map[fsm.AnyTable]map[string]string, mayChange []string) {
 	t.Helper()
 	_, m := r.log(name)
 	now := copyState(t, name, m).rows

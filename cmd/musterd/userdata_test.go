@@ -44,7 +44,7 @@ func portableModules(t *testing.T) (portable []fsm.Module) {
 			declared[f.(router.Stateful).State().Name] = d.UserData()
 		}
 	}
-	exported := func(t *fsm.Table) bool { return t.Personal().Ends != "" && t.Personal().Access == fsm.Exported }
+	exported := func(t fsm.AnyTable) bool { return t.Personal().Ends != "" && t.Personal().Access == fsm.Exported }
 	for _, m := range modules.Control() {
 		switch {
 		case m.Name == "fsm/user" || !slices.ContainsFunc(m.Tables, exported):

@@ -85,7 +85,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	e2ee.Setup(reg)
 	f.forgetGaps()
 	reg.OnReload(f.forgetGaps)
-	for _, t := range []*fsm.Table{state.GapTable, config.SettingTable} {
+	for _, t := range []fsm.AnyTable{state.GapTable, config.SettingTable} {
 		reg.Watch(t, func(fsm.Change) { f.forgetGaps() })
 	}
 	if f.r.MessageLog() == nil {

@@ -32,7 +32,7 @@ func (f *Feature) maintenance() router.Job {
 	var x expiry
 	copied := map[string]uint64{}
 	return router.Job{Name: "compliance", Every: maintainEvery, MaxRetry: 10 * time.Second, Event: "compliance_maintenance_interrupted",
-		Tables: []*fsm.Table{state.HoldTable, state.RuleTable, groups.Groups, groups.Rosters, config.SettingTable, config.DomainTable, cluster.InfoTable},
+		Tables: []fsm.AnyTable{state.HoldTable, state.RuleTable, groups.Groups, groups.Rosters, config.SettingTable, config.DomainTable, cluster.InfoTable},
 		Begin:  func() func() { return func() { x = expiry{} } },
 		Step: func(ctx context.Context) (bool, error) {
 			var waiting bool

@@ -62,7 +62,7 @@ func removedNodes(r fsm.Reader) (ids []uint32) {
 // rotationJob replaces the CA whenever a node that has its key leaves the cluster.
 func (f *Feature) rotationJob() router.Job {
 	return router.Job{Name: "peer-ca", Where: jobs.ControlLeader, AfterRestore: true, Event: "peer_ca_rotation_failed",
-		Tables: []*fsm.Table{cluster.NodeTable, cluster.InfoTable, state.LocalTable},
+		Tables: []fsm.AnyTable{cluster.NodeTable, cluster.InfoTable, state.LocalTable},
 		Step: func(ctx context.Context) (bool, error) {
 			r := f.router.State()
 			if f.host.Identity == nil || state.LocalName(r) == "" {

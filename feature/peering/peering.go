@@ -132,7 +132,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.host = router.Part[Host](reg.Env())
 	f.router, f.secrets = reg.Router(), reg.Env().Secrets
 	f.ctx, f.cancel = context.WithCancel(context.Background())
-	for _, t := range []*fsm.Table{state.PeerTable, state.LocalTable, restore.Table, cluster.NodeTable, cluster.SecretTable, config.DomainTable, config.SettingTable} {
+	for _, t := range []fsm.AnyTable{state.PeerTable, state.LocalTable, restore.Table, cluster.NodeTable, cluster.SecretTable, config.DomainTable, config.SettingTable} {
 		reg.Watch(t, func(fsm.Change) { f.refresh() })
 	}
 	reg.Watch(user.Table, func(c fsm.Change) { f.local.update(f.router.State(), c) })

@@ -31,7 +31,7 @@ type rosterScans struct {
 	count int
 }
 
-func (r *rosterScans) Scan(t *fsm.Table, prefix, from []byte, fn func(key, value []byte) bool) {
+func (r *rosterScans) Scan(t fsm.AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
 	if t == rosterstate.Rosters {
 		r.count++
 	}

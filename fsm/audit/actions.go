@@ -19,8 +19,8 @@ const maxTargets = 4 << 20
 
 // Tables of actions.
 var (
-	RunningTable = fsm.NewTable("audit.running", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)).Since(log.AtomicAudit) // ID → auditpb.NoteRow of an action without an outcome
-	endedTable   = fsm.NewTable("audit.ended", fsm.Impersonal).Since(log.AtomicAudit)                                  // ID → sequence number of its newest audit entry
+	RunningTable = fsm.NewTable[[]byte, []byte]("audit.running", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)).Since(log.AtomicAudit) // ID → auditpb.NoteRow of an action without an outcome
+	endedTable   = fsm.NewTable[[]byte, []byte]("audit.ended", fsm.Impersonal).Since(log.AtomicAudit)                                  // ID → sequence number of its newest audit entry
 )
 
 // Result values of an action's note. There is none if the note stored nothing.

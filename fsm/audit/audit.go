@@ -32,17 +32,17 @@ var MaxEntries = config.Int("audit.max_notes", 100_000, 1000, 10_000_000, config
 
 // Tables of this module.
 var (
-	Table      = fsm.NewTable("audit.notes", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // sequence number → audit entry
-	countTable = fsm.NewTable("audit.count", fsm.Impersonal)                                // a single row with the number of audit entries and the last sequence number
+	Table      = fsm.NewTable[[]byte, []byte]("audit.notes", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // sequence number → audit entry
+	countTable = fsm.NewTable[[]byte, []byte]("audit.count", fsm.Impersonal)                                // a single row with the number of audit entries and the last sequence number
 
-	refusalTable = fsm.NewTable("audit.refusals", fsm.Impersonal).Since(7) // sequence numbers of the entries with an error
+	refusalTable = fsm.NewTable[[]byte, []byte]("audit.refusals", fsm.Impersonal).Since(7) // sequence numbers of the entries with an error
 
-	retainedTable = fsm.NewTable("audit.retained", fsm.Impersonal).Since(log.AuditRetention) // sequence number → time of a security entry beyond audit.max_notes
+	retainedTable = fsm.NewTable[[]byte, []byte]("audit.retained", fsm.Impersonal).Since(log.AuditRetention) // sequence number → time of a security entry beyond audit.max_notes
 )
 
 // Module returns the state machine module that stores the audit log.
 func Module() fsm.Module {
-	return fsm.Module{Name: "fsm/audit", Tables: []*fsm.Table{Table, countTable, refusalTable, QueueTable, StatusTable, batchTable, RunningTable, endedTable, retainedTable},
+	return fsm.Module{Name: "fsm/audit", Tables: []fsm.AnyTable{Table, countTable, refusalTable, QueueTable, StatusTable, batchTable, RunningTable, endedTable, retainedTable},
 		Handlers: map[log.Kind]fsm.Handler{log.AuditEntry: fsm.HandleEntry(add), log.AuditBatch: fsm.Handle(addBatch), log.AuditProgress: fsm.Handle(progress)}}
 }
 

@@ -33,9 +33,9 @@ var (
 
 // Tables of the outbound queue.
 var (
-	QueueTable  = fsm.NewTable("audit.queue", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)).Since(7) // sequence number → auditpb.Queued
-	StatusTable = fsm.NewTable("audit.queue-status", fsm.Impersonal).Since(7)                         // a single auditpb.QueueRow
-	batchTable  = fsm.NewTable("audit.batches", fsm.Impersonal).Since(7)                              // node ID → ID of its last batch
+	QueueTable  = fsm.NewTable[[]byte, []byte]("audit.queue", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)).Since(7) // sequence number → auditpb.Queued
+	StatusTable = fsm.NewTable[[]byte, []byte]("audit.queue-status", fsm.Impersonal).Since(7)                         // a single auditpb.QueueRow
+	batchTable  = fsm.NewTable[[]byte, []byte]("audit.batches", fsm.Impersonal).Since(7)                              // node ID → ID of its last batch
 )
 
 var serverURL = regexp.MustCompile(`^tls://([A-Za-z0-9._-]+|\[[0-9A-Fa-f.]*:[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?$`)

@@ -53,23 +53,23 @@ const (
 
 // Tables of this module. Node ids in keys are four bytes, big-endian.
 var (
-	InfoTable        = fsm.NewTable("cluster.info", fsm.Impersonal)                                     // a single row with the cluster's identity and version
-	NodeTable        = fsm.NewTable("cluster.nodes", fsm.Impersonal)                                    // node ID → the node's addresses and state
-	TokenTable       = fsm.NewTable("cluster.tokens", fsm.Impersonal)                                   // SHA-256 hash of a join token → expiry time
-	GroupTable       = fsm.NewTable("cluster.groups", fsm.Impersonal)                                   // group name → redundancy group
-	AssignmentTable  = fsm.NewTable("cluster.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // bare JID → the user's home node and backup node
-	countTable       = fsm.NewTable("cluster.counts", fsm.Impersonal)                                   // node ID → user counts; ID 0 counts the unassigned users
-	usersByNodeTable = fsm.NewTable("cluster.holders", fsm.Naming(fsm.WithAccount, fsm.Internal))       // index of users by node; the key is ('h' for home or 'b' for backup, node ID, JID)
-	SecretTable      = fsm.NewTable("cluster.secrets", fsm.Impersonal)                                  // secret name → encrypted value
-	StoppedTable     = fsm.NewTable("cluster.stopped", fsm.Impersonal)                                  // set of services that an administrator stopped, keyed by (node ID, service name)
-	OverrideTable    = fsm.NewTable("cluster.overrides", fsm.Impersonal)                                // node ID → administrator's override of the node's startup checks
+	InfoTable        = fsm.NewTable[[]byte, []byte]("cluster.info", fsm.Impersonal)                                     // a single row with the cluster's identity and version
+	NodeTable        = fsm.NewTable[[]byte, []byte]("cluster.nodes", fsm.Impersonal)                                    // node ID → the node's addresses and state
+	TokenTable       = fsm.NewTable[[]byte, []byte]("cluster.tokens", fsm.Impersonal)                                   // SHA-256 hash of a join token → expiry time
+	GroupTable       = fsm.NewTable[[]byte, []byte]("cluster.groups", fsm.Impersonal)                                   // group name → redundancy group
+	AssignmentTable  = fsm.NewTable[[]byte, []byte]("cluster.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // bare JID → the user's home node and backup node
+	countTable       = fsm.NewTable[[]byte, []byte]("cluster.counts", fsm.Impersonal)                                   // node ID → user counts; ID 0 counts the unassigned users
+	usersByNodeTable = fsm.NewTable[[]byte, []byte]("cluster.holders", fsm.Naming(fsm.WithAccount, fsm.Internal))       // index of users by node; the key is ('h' for home or 'b' for backup, node ID, JID)
+	SecretTable      = fsm.NewTable[[]byte, []byte]("cluster.secrets", fsm.Impersonal)                                  // secret name → encrypted value
+	StoppedTable     = fsm.NewTable[[]byte, []byte]("cluster.stopped", fsm.Impersonal)                                  // set of services that an administrator stopped, keyed by (node ID, service name)
+	OverrideTable    = fsm.NewTable[[]byte, []byte]("cluster.overrides", fsm.Impersonal)                                // node ID → administrator's override of the node's startup checks
 )
 
 // Module returns the state machine module that stores the cluster topology.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name: "fsm/cluster",
-		Tables: []*fsm.Table{InfoTable, NodeTable, TokenTable, GroupTable, AssignmentTable,
+		Tables: []fsm.AnyTable{InfoTable, NodeTable, TokenTable, GroupTable, AssignmentTable,
 			countTable, usersByNodeTable, SecretTable, StoppedTable, OverrideTable, historyTable, formerTable, variableTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.ClusterInit:       fsm.Handle(initCluster),

@@ -21,7 +21,7 @@ const MaxHistory = 32
 // maxDetail is the maximum length of Failover.Detail in bytes.
 const maxDetail = 512
 
-var historyTable = fsm.NewTable("cluster.history", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // failover history: sequence number → Transition
+var historyTable = fsm.NewTable[[]byte, []byte]("cluster.history", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // failover history: sequence number → Transition
 
 // Cause is the reason for a failover or fallback.
 type Cause uint8

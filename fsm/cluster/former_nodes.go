@@ -8,7 +8,7 @@ import (
 )
 
 // formerTable has the nodes that were removed, or that belonged to the cluster whose backup was restored.
-var formerTable = fsm.NewTable("cluster.former-nodes", fsm.Impersonal).Since(log.FormerNodeNames) // node ID → name
+var formerTable = fsm.NewTable[[]byte, []byte]("cluster.former-nodes", fsm.Impersonal).Since(log.FormerNodeNames) // node ID → name
 
 // rememberNames takes the cluster version that is in force after the entry.
 func rememberNames(tx *fsm.Tx, version log.ClusterVersion, nodes ...Node) {

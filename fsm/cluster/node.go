@@ -115,7 +115,7 @@ func checkAddrs(op, subject string, addrs []*clusterpb.Addr) error {
 // deleteAllNodes runs when a backup is restored. It deletes the nodes of the cluster that was backed up, and all data
 // about them. Afterwards no user has a home node.
 func deleteAllNodes(tx *fsm.Tx) {
-	for _, t := range []*fsm.Table{NodeTable, GroupTable, TokenTable, StoppedTable, OverrideTable, SecretTable, usersByNodeTable, countTable, historyTable} {
+	for _, t := range []fsm.AnyTable{NodeTable, GroupTable, TokenTable, StoppedTable, OverrideTable, SecretTable, usersByNodeTable, countTable, historyTable} {
 		for _, k := range keys(tx, t, nil) {
 			tx.Delete(t, k)
 		}
@@ -134,7 +134,7 @@ func assignAllUsers(tx *fsm.Tx) {
 	}
 }
 
-func keys(r fsm.Reader, t *fsm.Table, prefix []byte) [][]byte {
+func keys(r fsm.Reader, t fsm.AnyTable, prefix []byte) [][]byte {
 	var out [][]byte
 	r.Scan(t, prefix, nil, func(k, _ []byte) bool {
 		out = append(out, append([]byte(nil), k...))

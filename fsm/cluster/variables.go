@@ -17,7 +17,7 @@ const (
 	maxVariables = 256
 )
 
-var variableTable = fsm.NewTable("cluster.variables", fsm.Impersonal).Since(log.Variables) // name → text
+var variableTable = fsm.NewTable[[]byte, []byte]("cluster.variables", fsm.Impersonal).Since(log.Variables) // name → text
 
 var errVariable = fault.Declare("variable.invalid", fault.NotAcceptable, "the variable has a malformed name or is too large, or there are too many")
 

@@ -30,8 +30,8 @@ const MaxDomains = 100
 
 // Tables of this module.
 var (
-	DomainTable  = fsm.NewTable("config.domains", fsm.Impersonal)                                 // set of IM domains, keyed by domain name
-	SettingTable = fsm.NewTable("config.settings", fsm.Naming(fsm.WithAccount, fsm.Confidential)) // (setting name, decimal node ID) → value; node 0 holds the cluster-wide value
+	DomainTable  = fsm.NewTable[[]byte, []byte]("config.domains", fsm.Impersonal)                                 // set of IM domains, keyed by domain name
+	SettingTable = fsm.NewTable[[]byte, []byte]("config.settings", fsm.Naming(fsm.WithAccount, fsm.Confidential)) // (setting name, decimal node ID) → value; node 0 holds the cluster-wide value
 )
 
 // InUse returns an error if a domain is in use and must not be removed.
@@ -42,7 +42,7 @@ type InUse func(tx *fsm.Tx, domain string) error
 func Module(inUse ...InUse) fsm.Module {
 	return fsm.Module{
 		Name:     "fsm/config",
-		Tables:   []*fsm.Table{DomainTable, SettingTable, historyTable, originTable},
+		Tables:   []fsm.AnyTable{DomainTable, SettingTable, historyTable, originTable},
 		Upgraded: upgrade,
 		Handlers: map[log.Kind]fsm.Handler{
 			log.DomainAdd:    fsm.Handle(addDomain),

@@ -164,7 +164,7 @@ func TestEffectiveNamesTheSource(t *testing.T) {
 // might have written.
 func TestValueOfAnotherReleaseFallsBack(t *testing.T) {
 	r := fsmtest.New(t, config.Module())
-	raw := func(table *fsm.Table, key, value string) {
+	raw := func(table fsm.AnyTable, key, value string) {
 		full := append(append([]byte(table.Name()), 0), key...)
 		if err := r.Store.Apply([]fsm.Op{{Key: full, Value: []byte(value)}}); err != nil {
 			t.Fatal(err)

@@ -17,7 +17,7 @@ const (
 	MaxHistory = 100
 )
 
-var historyTable = fsm.NewTable("config.history", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(historySince) // sequence number → Change
+var historyTable = fsm.NewTable[[]byte, []byte]("config.history", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(historySince) // sequence number → Change
 
 // Change is one item in the history of setting changes. It holds the complete old and new value, which the audit log
 // does not.

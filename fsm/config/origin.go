@@ -8,7 +8,7 @@ import (
 const sinceOrigin log.ClusterVersion = 7
 
 // originTable has one row, the cluster version at creation. A cluster from before version 7 gets it from storeImplied.
-var originTable = fsm.NewTable("config.origin", fsm.Impersonal).Since(sinceOrigin)
+var originTable = fsm.NewTable[[]byte, []byte]("config.origin", fsm.Impersonal).Since(sinceOrigin)
 
 // RecordOrigin stores the version with which a cluster is created. A restored cluster keeps that of its backup.
 func RecordOrigin(tx *fsm.Tx, version log.ClusterVersion) {

@@ -123,7 +123,7 @@ func ownRows(r *fsmtest.Rig, name string) map[string]int {
 // NamesAlice reports whether any row in the module's tables contains the JID of the test user Alice.
 func NamesAlice(r *fsmtest.Rig, m fsm.Module) bool {
 	rows := ownRows(r, Alice.String())
-	return slices.ContainsFunc(m.Tables, func(t *fsm.Table) bool { return rows[t.Name()] > 0 })
+	return slices.ContainsFunc(m.Tables, func(t fsm.AnyTable) bool { return rows[t.Name()] > 0 })
 }
 
 // CheckDeletion deletes the test user Alice and fails the test for each table that still contains her JID.

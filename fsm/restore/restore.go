@@ -28,15 +28,15 @@ const (
 
 // Tables of this module.
 var (
-	Table    = fsm.NewTable("restore.info", fsm.Impersonal)     // a single row with the restore history
-	deferred = fsm.NewTable("restore.deferred", fsm.Impersonal) // deletions postponed until an administrator confirms the restore, keyed by (external system, object key)
+	Table    = fsm.NewTable[[]byte, []byte]("restore.info", fsm.Impersonal)     // a single row with the restore history
+	deferred = fsm.NewTable[[]byte, []byte]("restore.deferred", fsm.Impersonal) // deletions postponed until an administrator confirms the restore, keyed by (external system, object key)
 )
 
 var restoreAhead = fsm.RedateObstacle("restore", "the restore of this cluster is dated in the future")
 
 // Module returns the state machine module that records restores from backups.
 func Module() fsm.Module {
-	return fsm.Module{Name: "fsm/restore", Tables: []*fsm.Table{Table, deferred}, Redate: refuseRedate,
+	return fsm.Module{Name: "fsm/restore", Tables: []fsm.AnyTable{Table, deferred}, Redate: refuseRedate,
 		Handlers: map[log.Kind]fsm.Handler{log.RestoreRecord: fsm.Handle(record), log.RestoreConfirm: confirm, log.RestoreDeleted: fsm.Handle(deleted)}}
 }
 

@@ -34,15 +34,15 @@ const (
 const day = 24 * time.Hour
 
 var (
-	clientTable = fsm.NewTable("token.clients", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)) // (bare JID, client UUID) → cutoff day; the client's login tokens issued before that day are revoked
-	userTable   = fsm.NewTable("token.users", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))   // bare JID → login token revocations that apply to all of the user's clients
+	clientTable = fsm.NewTable[[]byte, []byte]("token.clients", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)) // (bare JID, client UUID) → cutoff day; the client's login tokens issued before that day are revoked
+	userTable   = fsm.NewTable[[]byte, []byte]("token.users", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))   // bare JID → login token revocations that apply to all of the user's clients
 )
 
 // Module returns the state machine module that stores FAST token revocations.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "fsm/token",
-		Tables:   []*fsm.Table{clientTable, userTable},
+		Tables:   []fsm.AnyTable{clientTable, userTable},
 		Handlers: map[log.Kind]fsm.Handler{log.TokenRevoke: fsm.Handle(revoke)},
 		Revoked:  revoked,
 

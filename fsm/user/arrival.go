@@ -13,7 +13,7 @@ const (
 	Releasing           // the source has forwarded everything; a message is held only behind a held one of its sender
 )
 
-var arriving = fsm.NewTable("user.arriving", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover) // bare JID → Arrival
+var arriving = fsm.NewTable[[]byte, []byte]("user.arriving", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover) // bare JID → Arrival
 
 // ArrivalOf returns an account's stage.
 func ArrivalOf(r fsm.Reader, name string) Arrival {

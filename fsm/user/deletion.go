@@ -19,7 +19,7 @@ var DeletedRetention = config.Duration("account.deleted_retention", 30*24*time.H
 	"Period for which a deleted user can be restored with all data. A change applies to later deletions. 0: erase the data at once.")
 
 // DeletedTable lists the accounts that can be restored.
-var DeletedTable = fsm.NewTable("user.deleted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // alias → Deleted
+var DeletedTable = fsm.NewTable[[]byte, []byte]("user.deleted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // alias → Deleted
 
 // Deleted is a deleted account that can be restored.
 type Deleted struct {

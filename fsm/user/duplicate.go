@@ -18,7 +18,7 @@ import (
 // PeerTransport is the value in RemoteTable that routes a user's stanzas to a peer cluster.
 const PeerTransport = "peer"
 
-var shelved = fsm.NewTable("user.shelved", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename) // set of JIDs that name both a local account and a peer cluster's user; see the explanation above
+var shelved = fsm.NewTable[[]byte, []byte]("user.shelved", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename) // set of JIDs that name both a local account and a peer cluster's user; see the explanation above
 
 // placeholder returns a substitute JID in the reserved domain .invalid (RFC 6761). It is needed when a local account
 // and a peer cluster's user have the same JID. The peer user's rights are then stored under the substitute, so that the

@@ -14,7 +14,7 @@ import (
 // the functions of this file change it. The module of duties calls them.
 
 // dutyJIDs outlasts the duties, because users go on writing to an address that they know.
-var dutyJIDs = fsm.NewTable("user.duty-jids", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(10) // bare JID → empty
+var dutyJIDs = fsm.NewTable[[]byte, []byte]("user.duty-jids", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(10) // bare JID → empty
 
 var (
 	// ErrIsDuty refuses an operation for users.

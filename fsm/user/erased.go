@@ -9,7 +9,7 @@ import (
 
 // ErasedTable lists the accounts that were erased at log.OwnedContent or later. Jobs erase their content from the tables
 // that are too large to search in one log entry.
-var ErasedTable = fsm.NewTable("user.erased", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.OwnedContent) // ReleaseKey of the alias → empty
+var ErasedTable = fsm.NewTable[[]byte, []byte]("user.erased", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.OwnedContent) // ReleaseKey of the alias → empty
 
 // Erased returns the alias of the account that had a JID at a time, if that account is deleted and cannot be restored.
 func Erased(r fsm.Reader, name string, at time.Time) (alias string, erased bool) {

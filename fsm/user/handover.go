@@ -18,8 +18,8 @@ const SinceHandover log.ClusterVersion = 6
 
 // Tables of handovers.
 var (
-	former        = fsm.NewTable("user.former", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceHandover)       // JID that no peer lists any more → ID of the peer that it was routed to
-	HandoverTable = fsm.NewTable("user.handovers", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceHandover) // JID → Unix nanoseconds of its latest handover, plus one byte if a local account took it
+	former        = fsm.NewTable[[]byte, []byte]("user.former", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceHandover)       // JID that no peer lists any more → ID of the peer that it was routed to
+	HandoverTable = fsm.NewTable[[]byte, []byte]("user.handovers", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceHandover) // JID → Unix nanoseconds of its latest handover, plus one byte if a local account took it
 )
 
 // Unlisted records that the last peer cluster that listed a JID no longer does.

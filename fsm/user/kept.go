@@ -9,7 +9,7 @@ import (
 
 // A deleted account's own rows move to its alias. Its memberships would be visible there, as in a room's member list,
 // so modules set them aside in this table, and check at a restore whether they still apply.
-var kept = fsm.NewTable("user.kept", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // alias, kind, key → tick, value
+var kept = fsm.NewTable[[]byte, []byte]("user.kept", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // alias, kind, key → tick, value
 
 // Kept is a value that a module has set aside for a deleted account.
 type Kept struct {
@@ -75,7 +75,7 @@ func dropKept(tx *fsm.Tx, alias string) {
 }
 
 // KeepRow returns a hook for fsm.Module.UserRetained that sets aside the row of a table whose key is the JID.
-func KeepRow(t *fsm.Table) fsm.RenameHook {
+func KeepRow(t fsm.AnyTable) fsm.RenameHook {
 	return func(tx *fsm.Tx, name, alias string) error {
 		if row, ok := tx.Get(t, []byte(name)); ok {
 			Keep(tx, alias, t.Name(), name, row)
@@ -85,7 +85,7 @@ func KeepRow(t *fsm.Table) fsm.RenameHook {
 }
 
 // RestoreRow is the counterpart of KeepRow. It drops the row if the account returns under another JID.
-func RestoreRow(t *fsm.Table) fsm.RenameHook {
+func RestoreRow(t fsm.AnyTable) fsm.RenameHook {
 	return func(tx *fsm.Tx, alias, name string) error {
 		for _, k := range TakeKept(tx, alias, t.Name()) {
 			if k.Key == name {

@@ -10,7 +10,7 @@ import (
 // history of the finished renames, not that of the accounts.
 
 // messageNames records each finished rename of stored messages. It shares its ticks with names.
-var messageNames = fsm.NewTable("user.names-in-messages", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
+var messageNames = fsm.NewTable[[]byte, []byte]("user.names-in-messages", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
 
 func recordRenamedMessages(tx *fsm.Tx, from, to string) {
 	tx.Save(messageNames, tenureKey(from, nextTick(tx)), &userpb.Tenure{RenamedTo: to})

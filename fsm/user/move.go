@@ -18,8 +18,8 @@ import (
 
 // Tables that track accounts moving between clusters.
 var (
-	MoveTable = fsm.NewTable("user.moves", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename) // bare JID → state of the account's ongoing move between clusters
-	departed  = fsm.NewTable("user.departed", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceRename)   // bare JID → name of the cluster that the account moved to
+	MoveTable = fsm.NewTable[[]byte, []byte]("user.moves", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename) // bare JID → state of the account's ongoing move between clusters
+	departed  = fsm.NewTable[[]byte, []byte]("user.departed", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceRename)   // bare JID → name of the cluster that the account moved to
 )
 
 // Moving reports whether a JID is reserved because its account is being moved between clusters.

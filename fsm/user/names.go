@@ -17,7 +17,7 @@ const SinceAccountIDs log.ClusterVersion = 7
 
 // names records how each local or peer account has left each of its JIDs. A tick is a time in Unix nanoseconds, raised
 // where necessary to order the rows. The empty key holds the latest tick.
-var names = fsm.NewTable("user.names", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
+var names = fsm.NewTable[[]byte, []byte]("user.names", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
 
 // ID identifies an account: idSize bytes that no other account has.
 type ID string
@@ -109,7 +109,7 @@ func nextTick(tx *fsm.Tx) uint64 {
 // Follow returns the present JID or alias of the account that had a JID at a tick.
 func Follow(r fsm.Reader, name string, tick uint64) string { return follow(r, names, name, tick) }
 
-func follow(r fsm.Reader, history *fsm.Table, name string, tick uint64) string {
+func follow(r fsm.Reader, history fsm.AnyTable, name string, tick uint64) string {
 	for {
 		ended := tenureAt(r, history, name, tick)
 		if ended.Tenure == nil {
@@ -136,7 +136,7 @@ func AccountAt(r fsm.Reader, name string, tick uint64) ID {
 }
 
 // tenureAt returns the row that ends a JID's tenure at a tick. Its Tenure is nil if that has not ended.
-func tenureAt(r fsm.Reader, history *fsm.Table, name string, tick uint64) (ended tenure) {
+func tenureAt(r fsm.Reader, history fsm.AnyTable, name string, tick uint64) (ended tenure) {
 	r.Scan(history, ReleaseKey(name), tenureKey(name, tick+1), func(k, v []byte) bool {
 		ended = decodeTenure(name, k, v)
 		return false

@@ -29,7 +29,7 @@ var Intradomain = config.String("sipfederation.intradomain", "", checkIntradomai
 // ArrivalTable lists the users who still need a roster after migrating here from a SIP server that shares their IM
 // domain. The module feature/federation/sipfederation/state owns the table. It builds each missing roster from the
 // rosters of the user's contacts.
-var ArrivalTable = fsm.NewTable("sipfederation.arrivals", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs) // keyed by bare JID; the values are empty
+var ArrivalTable = fsm.NewTable[[]byte, []byte]("sipfederation.arrivals", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs) // keyed by bare JID; the values are empty
 
 var errRoutesDeleted = fault.Declare("user.deleted-in-partitioned-domain", fault.NotAcceptable, "basic routing would take the JID of the deleted user %s; restore or purge the domain's deleted users first")
 

@@ -15,7 +15,7 @@ import (
 // due when it is the first of both its JIDs.
 
 // RenameTable lists the pending renames, each under its old and its new JID.
-var RenameTable = fsm.NewTable("user.renames", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename)
+var RenameTable = fsm.NewTable[[]byte, []byte]("user.renames", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename)
 
 // Rename is a pending rename.
 type Rename struct {
@@ -157,7 +157,7 @@ func startNext(tx *fsm.Tx, name string) {
 // rename, an account deletion or a move between clusters. A user can be renamed only if both the old and the new JID
 // are free.
 func MessagesSettled(r fsm.Reader, name string) bool {
-	for _, t := range []*fsm.Table{RenameTable, TombstoneTable, ClosingTable, MoveTable} {
+	for _, t := range []fsm.AnyTable{RenameTable, TombstoneTable, ClosingTable, MoveTable} {
 		if _, busy := r.Get(t, []byte(name)); busy {
 			return false
 		}

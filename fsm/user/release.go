@@ -11,7 +11,7 @@ import (
 
 // An account releases its JID when it is deleted, evicted or renamed, or has moved to a peer cluster. Nodes apply the control
 // log and the message log independently, so a release records its position in both (docs/adr/0018-reused-jids.md).
-var releases = fsm.NewTable("user.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceHandover) // ReleaseKey → Release
+var releases = fsm.NewTable[[]byte, []byte]("user.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceHandover) // ReleaseKey → Release
 
 // MaxReleaseLag is how long after a release a lagging log can cause messages to be refused, delayed or hidden.
 // The data monitor stops a lagging node much earlier. Without a limit, a log that has lost entries in a forced recovery

@@ -12,7 +12,7 @@ import (
 // RemoteTable lists the users who are in one of this cluster's IM domains but are hosted on another system, such as a
 // peer cluster. It maps each bare JID to the name of the transport that reaches the user. A listed JID never has a
 // local account.
-var RemoteTable = fsm.NewTable("user.remote", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceEpochs)
+var RemoteTable = fsm.NewTable[[]byte, []byte]("user.remote", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceEpochs)
 
 // maxTransportName is the maximum length of a transport's name, in bytes.
 const maxTransportName = 64

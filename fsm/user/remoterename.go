@@ -13,7 +13,7 @@ import (
 
 // renameCursors stores, for each peer cluster, the sequence number of its last user rename that this cluster has
 // applied.
-var renameCursors = fsm.NewTable("user.rename-cursors", fsm.Impersonal).Since(SinceRename) // peer cluster ID → sequence number of the last applied rename
+var renameCursors = fsm.NewTable[[]byte, []byte]("user.rename-cursors", fsm.Impersonal).Since(SinceRename) // peer cluster ID → sequence number of the last applied rename
 
 // RemoteRename is the rename or the deletion of a peer cluster's user.
 type RemoteRename struct {

@@ -15,8 +15,8 @@ import (
 
 // Tables of tombstones. Their keys are JIDs or aliases, and their values begin with the log index of the deletion.
 var (
-	TombstoneTable = fsm.NewTable("user.tombstones", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs)  // a tombstoneKind follows
-	ClosingTable   = fsm.NewTable("user.closing", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // those with Tombstone.KeepMessages
+	TombstoneTable = fsm.NewTable[[]byte, []byte]("user.tombstones", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs)  // a tombstoneKind follows
+	ClosingTable   = fsm.NewTable[[]byte, []byte]("user.closing", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // those with Tombstone.KeepMessages
 )
 
 // Tombstone marks a deleted user whose JID is not fenced yet, whose federated subscriptions are not cancelled, and whose
@@ -61,7 +61,7 @@ func moveTombstone(tx *fsm.Tx, from, to string) {
 
 // Tombstones lists up to limit tombstones, those with KeepMessages first.
 func Tombstones(r fsm.Reader, limit int) (all []Tombstone) {
-	for _, t := range []*fsm.Table{ClosingTable, TombstoneTable} {
+	for _, t := range []fsm.AnyTable{ClosingTable, TombstoneTable} {
 		r.Scan(t, nil, nil, func(k, v []byte) bool {
 			if kind := tombstoneKind(v[8:]); len(all) < limit {
 				all = append(all, Tombstone{Name: string(k), Index: binary.BigEndian.Uint64(v), KeepMessages: t == ClosingTable,
@@ -85,7 +85,7 @@ func Purging(r fsm.Reader, name string) bool {
 	return ok && tombstoneKind(v[8:]) != keepQueueTombstone
 }
 
-var federatedContacts = fsm.NewTable("user.federated-contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover) // JID with a tombstone, contact → empty
+var federatedContacts = fsm.NewTable[[]byte, []byte]("user.federated-contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover) // JID with a tombstone, contact → empty
 
 // AddFederatedContact records, until the tombstone is removed, that a remote server has a subscription with a deleted user.
 func AddFederatedContact(tx *fsm.Tx, name, contact string) {
@@ -118,7 +118,7 @@ func PurgedEntry(t Tombstone) *log.Entry {
 }
 
 func purged(tx *fsm.Tx, body *userpb.Purged) error {
-	for _, t := range []*fsm.Table{ClosingTable, TombstoneTable} {
+	for _, t := range []fsm.AnyTable{ClosingTable, TombstoneTable} {
 		if v, ok := tx.Get(t, []byte(body.Name)); ok && binary.BigEndian.Uint64(v) == body.Index {
 			tx.Delete(t, []byte(body.Name))
 			settleRelease(tx, body.Name, body.Index, body.MessageIndex)

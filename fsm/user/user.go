@@ -38,8 +38,8 @@ const (
 
 // Tables of this module.
 var (
-	Table      = fsm.NewTable("user.users", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // bare JID → user
-	countTable = fsm.NewTable("user.counts", fsm.Impersonal)                             // domain → number of users; the empty key holds the total
+	Table      = fsm.NewTable[[]byte, []byte]("user.users", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // bare JID → user
+	countTable = fsm.NewTable[[]byte, []byte]("user.counts", fsm.Impersonal)                             // domain → number of users; the empty key holds the total
 )
 
 var errDomainHasDeleted = fault.Declare("user.deleted-in-domain", fault.Conflict, "the domain has deleted users who can still be restored; erase them first with muster user purge")
@@ -51,7 +51,7 @@ func Module(onDelete ...Hook) fsm.Module { return ModuleWith(Hooks{Delete: onDel
 func ModuleWith(h Hooks) fsm.Module {
 	return fsm.Module{
 		Name:   "fsm/user",
-		Tables: []*fsm.Table{Table, countTable, TombstoneTable, ClosingTable, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, messageNames, DeletedTable, ErasedTable, kept, dutyJIDs},
+		Tables: []fsm.AnyTable{Table, countTable, TombstoneTable, ClosingTable, RemoteTable, RenameTable, MoveTable, departed, renameCursors, shelved, former, HandoverTable, arriving, releases, federatedContacts, names, messageNames, DeletedTable, ErasedTable, kept, dutyJIDs},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.UserCreate:        fsm.Handle(h.create),
 			log.UserAdmit:         fsm.Handle(h.admit),

@@ -20,9 +20,9 @@ import (
 )
 
 // rowModule handles kinds by adding one row per entry.
-func rowModule(table *fsm.Table, kinds ...log.Kind) fsm.Module {
+func rowModule(table fsm.AnyTable, kinds ...log.Kind) fsm.Module {
 	info, _ := kinds[0].Info()
-	m := fsm.Module{Name: info.Owner, Tables: []*fsm.Table{table}, Handlers: map[log.Kind]fsm.Handler{}}
+	m := fsm.Module{Name: info.Owner, Tables: []fsm.AnyTable{table}, Handlers: map[log.Kind]fsm.Handler{}}
 	for _, k := range kinds {
 		m.Handlers[k] = func(tx *fsm.Tx, _ *log.Entry) error {
 			tx.Put(table, fmt.Append(nil, tx.Index()), []byte{1})
@@ -33,7 +33,7 @@ func rowModule(table *fsm.Table, kinds ...log.Kind) fsm.Module {
 }
 
 var (
-	testUsers, testMessages = fsm.NewTable("users", fsm.Impersonal), fsm.NewTable("messages", fsm.Impersonal)
+	testUsers, testMessages = fsm.NewTable[[]byte, []byte]("users", fsm.Impersonal), fsm.NewTable[[]byte, []byte]("messages", fsm.Impersonal)
 
 	testMachines = Machines{
 		Control: func(s fsm.Store) (*fsm.Machine, error) {

@@ -47,7 +47,7 @@ type Machines struct {
 // Counted names a table whose row count is reported.
 type Counted struct {
 	Name  string // display name, such as "users"
-	Table *fsm.Table
+	Table fsm.AnyTable
 }
 
 // Count is the row count of a Counted table.

@@ -57,11 +57,11 @@ type Job struct {
 	// it to set up in-memory state, or to register that this node polls an external system. Both functions may be nil.
 	Begin func() (end func())
 
-	Every   time.Duration // interval between calls of Step; if 0, Step runs again only when the job is woken
-	Delayed bool          // if true, wait one interval (Every) before the first call of Step
-	Paced   bool          // if true, sleep after each Step in proportion to its duration, even if woken; throttles table scans
-	Tables  []*fsm.Table  // a change to any of these tables wakes the job
-	Wake    Signal        // wakes the job; may be nil
+	Every   time.Duration  // interval between calls of Step; if 0, Step runs again only when the job is woken
+	Delayed bool           // if true, wait one interval (Every) before the first call of Step
+	Paced   bool           // if true, sleep after each Step in proportion to its duration, even if woken; throttles table scans
+	Tables  []fsm.AnyTable // a change to any of these tables wakes the job
+	Wake    Signal         // wakes the job; may be nil
 
 	// Enabled, if set, reports whether the job has anything to do with the present settings and tables of the control
 	// log. While it has not, Step is called only after one of them has changed, on Wake, and once a minute.

@@ -89,7 +89,7 @@ func (l *markedLab) checkDeclarations() {
 	rows := l.rows()
 	var missing []string
 	for _, m := range slices.Concat(modules.Control(), modules.Message()) {
-		isPersonal := func(t *fsm.Table) bool { return t.Personal().Ends != "" }
+		isPersonal := func(t fsm.AnyTable) bool { return t.Personal().Ends != "" }
 		for kind := range m.Handlers {
 			needed := len(m.Tables) == 0 || slices.ContainsFunc(m.Tables, isPersonal)
 			if needed && !used[kind] && !slices.Contains(excused, kind.String()) {

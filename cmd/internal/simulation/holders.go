@@ -68,7 +68,7 @@ func revocable(control fsm.Reader, name string) bool {
 }
 
 // onlyAddress reports whether a row grants a free JID nothing: a withdrawn file, a restricted group member, a roster item without a subscription, an index of those, or another user's read position.
-func onlyAddress(control fsm.Reader, t *fsm.Table, key, value []byte, free string) bool {
+func onlyAddress(control fsm.Reader, t fsm.AnyTable, key, value []byte, free string) bool {
 	if t.Name() == "roster.shelved" {
 		t = roster.Rosters // it has the same rows
 	}

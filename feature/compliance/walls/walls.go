@@ -341,7 +341,7 @@ func (f *Feature) watchWalls(reg *router.Registry) {
 	const always = ^uint64(0)
 	f.refreshWalls(always)
 	reg.OnReload(func() { f.refreshWalls(always) })
-	for _, t := range []*fsm.Table{state.Walls, groups.WallMembers, groups.Sources, state.PeerWalls, state.PeerWallMembers, peers.PeerTable} {
+	for _, t := range []fsm.AnyTable{state.Walls, groups.WallMembers, groups.Sources, state.PeerWalls, state.PeerWallMembers, peers.PeerTable} {
 		reg.Watch(t, func(ch fsm.Change) { f.refreshWalls(ch.Index) })
 	}
 	groupChanged := func(ch fsm.Change) {

@@ -121,7 +121,7 @@ func (f *Feature) Changes(changes []fsm.Change) {
 }
 
 // indexed lists the tables whose keys are the JIDs of changed entries.
-var indexed = []*fsm.Table{user.Table, details.Table, phones.Lines}
+var indexed = []fsm.AnyTable{user.Table, details.Table, phones.Lines}
 
 func (x *index) mark(changes []fsm.Change) {
 	x.changes.Lock()

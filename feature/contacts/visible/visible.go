@@ -63,9 +63,9 @@ type snapshot struct {
 func (v *Groups) Use(state func() fsm.Reader) { v.state = state }
 
 // Tables returns the tables on which visibility depends.
-func Tables() []*fsm.Table { return slices.Clone(tables) }
+func Tables() []fsm.AnyTable { return slices.Clone(tables) }
 
-var tables = []*fsm.Table{groups.Groups, config.SettingTable, blocking.Walls, blocking.PeerWalls, compliance.HoldTable}
+var tables = []fsm.AnyTable{groups.Groups, config.SettingTable, blocking.Walls, blocking.PeerWalls, compliance.HoldTable}
 
 // Changes takes the changes of one log record.
 func (v *Groups) Changes(changes []fsm.Change) {

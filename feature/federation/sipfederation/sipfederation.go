@@ -114,7 +114,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	reg.Watch(state.Dialogs, f.dialogChanged)
 	reg.Watch(roster.Rosters, f.rosterChanged)
-	reg.Schedule(router.Job{Name: "sipfederation-arrivals", Step: f.adoptArrivals, Tables: []*fsm.Table{user.ArrivalTable}, Event: "sipfederation_adoption_failed"})
+	reg.Schedule(router.Job{Name: "sipfederation-arrivals", Step: f.adoptArrivals, Tables: []fsm.AnyTable{user.ArrivalTable}, Event: "sipfederation_adoption_failed"})
 	reg.OnCallNode(askStatus, f.localStatus)
 	return nil
 }

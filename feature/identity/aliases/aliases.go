@@ -45,7 +45,7 @@ func New(peers Peers) *Feature {
 // Name implements router.Feature.
 func (*Feature) Name() string { return "aliases" }
 
-var tables = []*fsm.Table{user.Table, cucm.UserTable, scheme.UserIDTable}
+var tables = []fsm.AnyTable{user.Table, cucm.UserTable, scheme.UserIDTable}
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -84,8 +84,8 @@ var (
 
 // Dependents are the tables of other features that decide what is read from LDAP.
 type Dependents struct {
-	Walls []*fsm.Table // a change may alter which members of groups are stored
-	Push  *fsm.Table   // its keys start with the JIDs of users who receive messages without a session
+	Walls []fsm.AnyTable // a change may alter which members of groups are stored
+	Push  fsm.AnyTable   // its keys start with the JIDs of users who receive messages without a session
 }
 
 // New returns the feature.
@@ -118,7 +118,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(callIDsWithheld, f.answerIDsWithheld)
 	reg.OnCallNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
-	for _, t := range append([]*fsm.Table{cluster.InfoTable}, f.dependents.Walls...) { // they decide which members are stored
+	for _, t := range append([]fsm.AnyTable{cluster.InfoTable}, f.dependents.Walls...) { // they decide which members are stored
 		reg.Watch(t, f.readSoon)
 	}
 	reg.Watch(user.Table, func(c fsm.Change) {

@@ -120,7 +120,7 @@ const unknownGroups = "?"
 func (f *Feature) groupsJob() router.Job {
 	s := new(groupSchedule)
 	return router.Job{Name: "directory", Step: s.step, Pause: s.untilDue, FirstRetry: newcomerPause, MaxRetry: newcomerPause,
-		Wake: f.reading.wake, Tables: []*fsm.Table{config.SettingTable}, OwnAlarm: true,
+		Wake: f.reading.wake, Tables: []fsm.AnyTable{config.SettingTable}, OwnAlarm: true,
 		Begin: func() func() {
 			*s = groupSchedule{Feature: f, wanted: unknownGroups}
 			f.reading.set(func(p *Progress) { *p = Progress{State: off, Node: f.nodeName()} })

@@ -73,7 +73,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.directory = router.Part[Directory](reg.Env())
 	f.r = reg.Router()
-	reg.Schedule(router.Job{Name: "scheme", Step: f.step, Tables: []*fsm.Table{state.ProgressTable}, Wake: f.wake, Event: "scheme_change_interrupted"})
+	reg.Schedule(router.Job{Name: "scheme", Step: f.step, Tables: []fsm.AnyTable{state.ProgressTable}, Wake: f.wake, Event: "scheme_change_interrupted"})
 	return nil
 }
 

@@ -51,7 +51,7 @@ func (f *Feature) escalationJob() router.Job {
 		return min(max(checkInterval, restFactor*took), 10*checkInterval)
 	}
 	return router.Job{Name: "duty-escalation", Step: step, Every: checkInterval, Pause: pause, MaxRetry: 5 * time.Second,
-		Tables: []*fsm.Table{roomstate.MemberGroups}}
+		Tables: []fsm.AnyTable{roomstate.MemberGroups}}
 }
 
 func (f *Feature) escalateIfDue(ctx context.Context, d state.Duty, w waiting) error {

@@ -136,7 +136,7 @@ func (f *Feature) shiftsJob() router.Job {
 	}
 	return router.Job{Name: "duty-shifts", Step: step, Every: endsInterval, FirstRetry: time.Second, MaxRetry: 5 * time.Second, Paced: true,
 		Pause:  func(time.Duration) time.Duration { return time.Duration(pause.Load()) },
-		Tables: []*fsm.Table{state.Duties, groups.Groups, user.Table}}
+		Tables: []fsm.AnyTable{state.Duties, groups.Groups, user.Table}}
 }
 
 func (f *Feature) endLapsed(ctx context.Context, d state.Duty, h state.Holder, now time.Time) error {

@@ -171,7 +171,7 @@ func (f *Feature) watch(reg *router.Registry) {
 			f.wake.Send()
 		}
 	}
-	on := func(t *fsm.Table, add func(b *backlog, ch fsm.Change, key []string)) {
+	on := func(t fsm.AnyTable, add func(b *backlog, ch fsm.Change, key []string)) {
 		reg.Watch(t, func(ch fsm.Change) { note(func(b *backlog) { add(b, ch, fsm.SplitKey(ch.Key)) }) })
 	}
 	on(rooms.Affiliations, func(b *backlog, ch fsm.Change, key []string) {

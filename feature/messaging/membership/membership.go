@@ -94,7 +94,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.watch(reg)
 	reg.OnCallNode(methodApplied, f.serveApplied)
 	f.mesh.Handle(methodUpdate, f.serveUpdate)
-	reg.Schedule(router.Job{Name: "room-bookmarks", Wake: f.wake, Tables: []*fsm.Table{cluster.InfoTable}, Begin: f.begin, Step: f.step})
+	reg.Schedule(router.Job{Name: "room-bookmarks", Wake: f.wake, Tables: []fsm.AnyTable{cluster.InfoTable}, Begin: f.begin, Step: f.step})
 	reg.Schedule(f.mesh.PerPeer(router.Job{Name: "room-bookmarks/peers", Wake: f.wakePeers}, f.peerJob))
 	return nil
 }

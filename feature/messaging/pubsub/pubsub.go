@@ -91,7 +91,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRow(f.gone)
 	l := &lapser{f: f}
 	reg.Schedule(router.Job{Name: "pubsub", Every: lapsePause, Step: l.step, Begin: l.begin})
-	for _, t := range []*fsm.Table{state.Items, state.Retracted, state.Nodes} {
+	for _, t := range []fsm.AnyTable{state.Items, state.Retracted, state.Nodes} {
 		reg.Watch(t, f.changed)
 	}
 	reg.Watch(state.People, f.departed)

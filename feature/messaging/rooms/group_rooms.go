@@ -25,7 +25,7 @@ const maxGroupRoomName = 60 // characters in the local part of a JID, before a n
 
 func (f *Feature) groupRoomsJob() router.Job {
 	return router.Job{Name: "group-rooms", Step: f.followGroups, Paced: true,
-		Tables: []*fsm.Table{config.SettingTable, groups.Groups, state.MemberGroups}}
+		Tables: []fsm.AnyTable{config.SettingTable, groups.Groups, state.MemberGroups}}
 }
 
 // groupIdentity tells a group from an earlier one with the same ID.

@@ -81,9 +81,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.store, f.served = router.Part[Store](env), router.Part[serverCertificate](env)
 	f.responder = newResponder(f.router.Logger())
 	reg.Schedule(router.Job{Name: renewJob, Where: jobs.ControlLeader, Step: f.renewIfDue, Pause: f.untilNextAttempt,
-		Tables: []*fsm.Table{config.SettingTable, config.DomainTable, cluster.SecretTable}, AfterRestore: true, OwnAlarm: true, Event: "acme_failed"})
+		Tables: []fsm.AnyTable{config.SettingTable, config.DomainTable, cluster.SecretTable}, AfterRestore: true, OwnAlarm: true, Event: "acme_failed"})
 	reg.Schedule(router.Job{Name: "acme-listener", Where: jobs.EveryNode, Step: f.listen, Begin: func() func() { return f.responder.close },
-		Tables: []*fsm.Table{config.SettingTable}, Wake: f.responder.ended, FirstRetry: time.Second, MaxRetry: 5 * time.Second, OwnAlarm: true})
+		Tables: []fsm.AnyTable{config.SettingTable}, Wake: f.responder.ended, FirstRetry: time.Second, MaxRetry: 5 * time.Second, OwnAlarm: true})
 	reg.OnCallNode(askNode, f.answerNode)
 	return nil
 }

@@ -35,7 +35,7 @@ func (f *Feature) declareJobs(reg *router.Registry) {
 	each := func(period time.Duration) func(time.Duration) time.Duration {
 		return func(time.Duration) time.Duration { return pause.NextTick(period) }
 	}
-	settings := []*fsm.Table{config.SettingTable}
+	settings := []fsm.AnyTable{config.SettingTable}
 	for _, j := range []router.Job{
 		{Name: "backups", Step: f.writeScheduled, Begin: f.acceptWork, Pause: each(step), Wake: f.wakeSchedule, Tables: settings, FirstRetry: 2 * time.Minute, MaxRetry: time.Hour, OwnAlarm: true},
 		{Name: "backups/log", Step: f.archiveLogs, Pause: each(time.Second), FirstRetry: time.Second, MaxRetry: archiveRetry, Event: "backup_log_failed", OwnAlarm: true},

@@ -44,7 +44,7 @@ func (f facts) contacts(context.Context) (string, error) {
 	return textNoContacts.Text(), nil
 }
 
-func hasRows(r fsm.Reader, t *fsm.Table) (found bool) {
+func hasRows(r fsm.Reader, t fsm.AnyTable) (found bool) {
 	r.Scan(t, nil, nil, func(_, _ []byte) bool {
 		found = true
 		return false

@@ -79,7 +79,7 @@ func (f *Feature) writeTables(_ context.Context, u *user.User, b *stanza.Builder
 }
 
 // writeRows writes a user's rows from a key on, and returns the key at which to continue, or nil.
-func (f *Feature) writeRows(r fsm.Reader, t *fsm.Table, u *user.User, b *stanza.Builder, from []byte) (rest []byte) {
+func (f *Feature) writeRows(r fsm.Reader, t fsm.AnyTable, u *user.User, b *stanza.Builder, from []byte) (rest []byte) {
 	p, names, examined, size := t.Personal(), compliance.JIDsOf(f.r.State(), *u), 0, 0
 	var prefix []byte
 	if p.KeyPart == 1 {
@@ -95,16 +95,16 @@ func (f *Feature) writeRows(r fsm.Reader, t *fsm.Table, u *user.User, b *stanza.
 		switch {
 		case p.KeyPart > len(parts), p.KeyPart > 0 && parts[p.KeyPart-1] != u.Name, p.KeyPart == 0 && !slices.ContainsFunc(names, mentions):
 			return true
-		case p.Access.Row == nil:
+		}
+
+		row, structured := t.Row(value).(protoreflect.ProtoMessage)
+		switch {
+		case !structured:
 			b.TextElement("row", "", string(value), "key", strings.Join(parts, " "))
-		default:
-			row := p.Access.Row.ProtoReflect().New()
-			fsm.Decode(t, value, row.Interface())
-			if p.KeyPart > 0 {
-				writeFields(b.Open("row", "", "key", strings.Join(parts, " ")), row)
-			} else if ownerOf(f.r.State(), p, row) == u.Name {
-				writeFields(b.Open("row", ""), row)
-			}
+		case p.KeyPart > 0:
+			writeFields(b.Open("row", "", "key", strings.Join(parts, " ")), row.ProtoReflect())
+		case ownerOf(f.r.State(), p, row.ProtoReflect()) == u.Name:
+			writeFields(b.Open("row", ""), row.ProtoReflect())
 		}
 		size += len(key) + len(value)
 		return true

@@ -80,7 +80,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		Config:  func() outside.Config { return outside.Config{Servers: strings.Fields(f.queue().Server)} }})
 	reg.Schedule(router.Job{Name: "siem-spool", Where: jobs.EveryNode, Step: f.commit, Wake: f.spool.filled,
 		Begin: func() func() { return f.spool.closeFile }, FirstRetry: time.Second, MaxRetry: 5 * time.Second})
-	reg.Schedule(router.Job{Name: sendJob, Where: jobs.ControlLeader, Step: f.send, Tables: []*fsm.Table{audit.StatusTable},
+	reg.Schedule(router.Job{Name: sendJob, Where: jobs.ControlLeader, Step: f.send, Tables: []fsm.AnyTable{audit.StatusTable},
 		Begin: f.beginSending, FirstRetry: time.Second, MaxRetry: time.Second, AfterRestore: true, OwnAlarm: true})
 	reg.OnCallNode(askProblem, f.answerProblem)
 	return nil

@@ -77,7 +77,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	f.crls = newLoader(f.r.State(), f.r.Node(), f.r.Live(), reg.Env(), f.r.Logger())
 	f.crls.configure() // before any listener opens
-	reg.Schedule(router.Job{Name: "crls", Where: jobs.EveryNode, Keys: f.crls.jobs, Every: time.Minute, Tables: []*fsm.Table{config.SettingTable}, Wake: f.crls.wake})
+	reg.Schedule(router.Job{Name: "crls", Where: jobs.EveryNode, Keys: f.crls.jobs, Every: time.Minute, Tables: []fsm.AnyTable{config.SettingTable}, Wake: f.crls.wake})
 	reg.OnCallNode(askStatus, f.answerStatus)
 	return nil
 }

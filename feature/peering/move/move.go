@@ -95,7 +95,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	serve(f, methodCompare, f.compare)
 	reg.Schedule(f.reconcileJob())
 	f.scheduleMoves(reg)
-	reg.Schedule(f.mesh.PerPeer(router.Job{Name: "peer-renames", Wake: f.renamed, Tables: []*fsm.Table{state.JournalTable}}, f.renamesJob))
+	reg.Schedule(f.mesh.PerPeer(router.Job{Name: "peer-renames", Wake: f.renamed, Tables: []fsm.AnyTable{state.JournalTable}}, f.renamesJob))
 	return nil
 }
 

@@ -36,7 +36,7 @@ type reconciled struct{ restore, at time.Time }
 func (f *Feature) reconcileJob() router.Job {
 	wake, done := jobs.NewSignal(), map[string]reconciled{}
 	f.mesh.OnPeer(func(peering.Peer, bool) { wake.Send() })
-	return router.Job{Name: "peer-subscriptions", Every: time.Hour, Wake: wake, Tables: []*fsm.Table{peers.PeerTable, cluster.InfoTable, user.DeletedTable},
+	return router.Job{Name: "peer-subscriptions", Every: time.Hour, Wake: wake, Tables: []fsm.AnyTable{peers.PeerTable, cluster.InfoTable, user.DeletedTable},
 		Step: func(ctx context.Context) (_ bool, failure error) {
 			if f.indexing() {
 				err := f.propose(ctx, roster.IndexEntry())

@@ -41,7 +41,7 @@ type Items interface {
 	PublishEntry(r fsm.Reader, user jid.JID, id string, xml []byte) *log.Entry
 
 	// Table has the items, and Changed returns whose choices one of its changes concerns.
-	Table() *fsm.Table
+	Table() fsm.AnyTable
 	Changed(ch fsm.Change) (user jid.JID, ok bool)
 }
 

@@ -42,7 +42,7 @@ type Source interface {
 const settleTime = 3 * time.Second
 
 // Job returns the job that erases a source's content. ended lists the owners that ended at log.OwnedContent or later.
-func Job(name string, r *router.Router, s Source, ended *fsm.Table) router.Job {
+func Job(name string, r *router.Router, s Source, ended fsm.AnyTable) router.Job {
 	step := func(ctx context.Context) (more bool, err error) {
 		empty := true
 		r.State().Scan(ended, nil, nil, func(_, _ []byte) bool {
@@ -59,7 +59,7 @@ func Job(name string, r *router.Router, s Source, ended *fsm.Table) router.Job {
 		}
 		return false, found.Erase(ctx)
 	}
-	return router.Job{Name: name, Step: step, Every: 24 * time.Hour, Tables: []*fsm.Table{ended, compliance.HoldTable}, AfterRestore: true}
+	return router.Job{Name: name, Step: step, Every: 24 * time.Hour, Tables: []fsm.AnyTable{ended, compliance.HoldTable}, AfterRestore: true}
 }
 
 // Accounts returns the function that tells a Source whether it finds the content of an erased account, by its alias.

@@ -17,7 +17,7 @@ const ExtendedSince log.ClusterVersion = 6
 const maxGaps = 1000
 
 // GapTable has the stored gaps.
-var GapTable = fsm.NewTable("compliance.gaps", fsm.Impersonal).Since(ExtendedSince) // kind, start → Gap
+var GapTable = fsm.NewTable[[]byte, []byte]("compliance.gaps", fsm.Impersonal).Since(ExtendedSince) // kind, start → Gap
 
 // GapKind says why records are missing. The values are stored.
 type GapKind string

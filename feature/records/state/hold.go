@@ -25,7 +25,7 @@ const (
 // SinceGroupHolds is the cluster version from which a hold can follow user groups.
 const SinceGroupHolds log.ClusterVersion = 7
 
-var groupHolds = fsm.NewTable("compliance.group-holds", fsm.Impersonal).Since(SinceGroupHolds) // group ID, hold → empty
+var groupHolds = fsm.NewTable[[]byte, []byte]("compliance.group-holds", fsm.Impersonal).Since(SinceGroupHolds) // group ID, hold → empty
 
 // Hold is a legal hold. It is on JIDs, not accounts: it covers every past and future holder of each.
 type Hold struct {

@@ -29,7 +29,7 @@ const ConversationPrefix = "duty~"
 const askerBytes = 12 // of the part of such a JID that stands for the asker
 
 // DutyIDs belongs to the module of duties. From log.DutyParties on, a row outlasts its duty.
-var DutyIDs = fsm.NewTable("duties.ids", fsm.Impersonal).Since(log.Departments) // ID → bare JID
+var DutyIDs = fsm.NewTable[[]byte, []byte]("duties.ids", fsm.Impersonal).Since(log.Departments) // ID → bare JID
 
 // PartiesOf returns the parties to a message that names some bare JIDs. An asker has the JID that she had at a time, or
 // without a time each of her JIDs. An erased asker is known only while a hold, a retention rule or a rename lists her JID.

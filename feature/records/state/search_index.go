@@ -20,7 +20,7 @@ const SearchIndexDir = "search/log"
 
 // adoptions has the number of the last entry that stored a record below its own number, which outdates the search index.
 var (
-	adoptions = fsm.NewTable("compliance.adoptions", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
+	adoptions = fsm.NewTable[[]byte, []byte]("compliance.adoptions", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
 	lastKey   = []byte("last")
 )
 

@@ -54,23 +54,23 @@ var (
 
 // Tables of the message log.
 var (
-	Records = fsm.NewTable("compliance.records", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // number → Record
-	index   = fsm.NewTable("compliance.index", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)       // bare JID, file ID or "", position → empty
-	once    = fsm.NewTable("compliance.once", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)        // Record.once → number
-	Cursors = fsm.NewTable("compliance.cursor", fsm.Impersonal).Since(Since)                                // the Cursor and the Journal
+	Records = fsm.NewTable[[]byte, []byte]("compliance.records", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // number → Record
+	index   = fsm.NewTable[[]byte, []byte]("compliance.index", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)       // bare JID, file ID or "", position → empty
+	once    = fsm.NewTable[[]byte, []byte]("compliance.once", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)        // Record.once → number
+	Cursors = fsm.NewTable[[]byte, []byte]("compliance.cursor", fsm.Impersonal).Since(Since)                                // the Cursor and the Journal
 )
 
 // Tables of the control log. They outlive the users that they name.
 var (
-	HoldTable   = fsm.NewTable("compliance.holds", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since)   // name → Hold
-	RuleTable   = fsm.NewTable("compliance.rules", fsm.Impersonal).Since(Since)                                 // scope, name → Rule
-	members     = fsm.NewTable("compliance.members", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // group ID, bare JID → the times of a Member
-	formerNames = fsm.NewTable("compliance.renames", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)   // new JID, time → old JID; and "", old JID, new JID → empty
-	exports     = fsm.NewTable("compliance.exports", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // ID → Export
+	HoldTable   = fsm.NewTable[[]byte, []byte]("compliance.holds", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since)   // name → Hold
+	RuleTable   = fsm.NewTable[[]byte, []byte]("compliance.rules", fsm.Impersonal).Since(Since)                                 // scope, name → Rule
+	members     = fsm.NewTable[[]byte, []byte]("compliance.members", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // group ID, bare JID → the times of a Member
+	formerNames = fsm.NewTable[[]byte, []byte]("compliance.renames", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)   // new JID, time → old JID; and "", old JID, new JID → empty
+	exports     = fsm.NewTable[[]byte, []byte]("compliance.exports", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // ID → Export
 
-	LimitTable = fsm.NewTable("compliance.limits", fsm.Impersonal).Since(GuardSince)                                 // setting or rule → Limit; and servedPrefix, releasePrefix
-	released   = fsm.NewTable("compliance.released", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(GuardSince) // name → Hold with the time of its release
-	facts      = fsm.NewTable("compliance.facts", fsm.Impersonal).Since(GuardSince)                                  // adoptionKey → Adoption; recordedKey → 1
+	LimitTable = fsm.NewTable[[]byte, []byte]("compliance.limits", fsm.Impersonal).Since(GuardSince)                                 // setting or rule → Limit; and servedPrefix, releasePrefix
+	released   = fsm.NewTable[[]byte, []byte]("compliance.released", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(GuardSince) // name → Hold with the time of its release
+	facts      = fsm.NewTable[[]byte, []byte]("compliance.facts", fsm.Impersonal).Since(GuardSince)                                  // adoptionKey → Adoption; recordedKey → 1
 )
 
 const moduleName = "feature/records/state"
@@ -79,7 +79,7 @@ const moduleName = "feature/records/state"
 func MessageModule() fsm.Module {
 	return fsm.Module{
 		Name:   moduleName,
-		Tables: []*fsm.Table{Records, index, once, Cursors, adoptions},
+		Tables: []fsm.AnyTable{Records, index, once, Cursors, adoptions},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceRecord: fsm.Handle(record), log.ComplianceCursor: fsm.Handle(moveCursor),
 			log.ComplianceExpire: fsm.Handle(expire), log.ComplianceDrop: fsm.Handle(drop), log.ComplianceJournal: changeJournal, log.RecordAdopt: fsm.Handle(adoptRecord)},
 	}
@@ -89,7 +89,7 @@ func MessageModule() fsm.Module {
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   moduleName,
-		Tables: []*fsm.Table{HoldTable, RuleTable, members, formerNames, exports, GapTable, LimitTable, released, facts, groupHolds},
+		Tables: []fsm.AnyTable{HoldTable, RuleTable, members, formerNames, exports, GapTable, LimitTable, released, facts, groupHolds},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: fsm.Handle(changeHold), log.ComplianceRule: fsm.Handle(setRule),
 			log.ComplianceMembers: fsm.Handle(setMembers), log.ComplianceExport: changeExport, log.ComplianceGap: putGap,
 			log.ComplianceLimits: fsm.Handle(storeLimits), log.ComplianceFact: fsm.Handle(storeFact), log.HoldAdopt: adoptHold},

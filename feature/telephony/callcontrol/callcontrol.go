@@ -90,7 +90,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 			f.dialPlanChanged()
 		}
 	})
-	for _, t := range []*fsm.Table{phones.Lines, cucm.LineTable, state.Forwarding, state.DoNotDisturb} {
+	for _, t := range []fsm.AnyTable{phones.Lines, cucm.LineTable, state.Forwarding, state.DoNotDisturb} {
 		reg.Watch(t, func(c fsm.Change) {
 			if !f.active.Load() {
 				return

@@ -18,7 +18,7 @@ type lineData struct{ LineSettings map[string]state.Settings }
 
 func getLineData(r fsm.Reader, who jid.JID, _ userdata.MapJID) (lineData, bool) {
 	all := map[string]state.Settings{}
-	for _, t := range []*fsm.Table{state.Forwarding, state.DoNotDisturb} {
+	for _, t := range []fsm.AnyTable{state.Forwarding, state.DoNotDisturb} {
 		for _, key := range fsm.Keys(r, t, fsm.Prefix(who.String())) {
 			line := fsm.SplitKey(key)[1]
 			all[line] = state.Of(r, who, line)

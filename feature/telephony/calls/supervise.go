@@ -68,7 +68,7 @@ type supervisor struct {
 }
 
 func (s *supervisor) job() router.Job {
-	return router.Job{Name: "calls", Step: s.step, Tables: []*fsm.Table{state.Calls}, Every: checkInterval, MaxRetry: 5 * time.Second,
+	return router.Job{Name: "calls", Step: s.step, Tables: []fsm.AnyTable{state.Calls}, Every: checkInterval, MaxRetry: 5 * time.Second,
 		Begin: func() func() { s.absent = nil; return nil },
 		Pause: func(time.Duration) time.Duration {
 			if s.idle {

@@ -25,17 +25,17 @@ const (
 )
 
 var (
-	profiles    = fsm.NewTable("jabber.profiles", fsm.Impersonal).Since(Since)                                   // name → Profile
-	assignments = fsm.NewTable("jabber.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil))).Since(Since) // user → profile name
-	contacts    = fsm.NewTable("jabber.contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(Since)      // user, ID → Contact
-	logouts     = fsm.NewTable("jabber.logouts", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)       // expiry, session ID → empty
+	profiles    = fsm.NewTable[[]byte, []byte]("jabber.profiles", fsm.Impersonal).Since(Since)                              // name → Profile
+	assignments = fsm.NewTable[[]byte, []byte]("jabber.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(Since) // user → profile name
+	contacts    = fsm.NewTable[[]byte, []byte]("jabber.contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(Since) // user, ID → Contact
+	logouts     = fsm.NewTable[[]byte, []byte]("jabber.logouts", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)  // expiry, session ID → empty
 )
 
 // Module returns the module.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/clients/jabber/state",
-		Tables: []*fsm.Table{profiles, assignments, contacts, logouts, userConfig},
+		Tables: []fsm.AnyTable{profiles, assignments, contacts, logouts, userConfig},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.ProfileSet: fsm.HandleEntry(setProfile), log.ProfileDelete: fsm.Handle(deleteProfile), log.ProfileAssign: fsm.Handle(assign),
 			log.JabberContacts: fsm.Handle(changeContacts), log.JabberLogout: fsm.Handle(logout), log.JabberUserConfig: fsm.Handle(setUserConfig),
@@ -51,7 +51,7 @@ func deleteUser(tx *fsm.Tx, name string) error {
 		return nil
 	}
 	tx.Delete(assignments, []byte(name))
-	for _, table := range []*fsm.Table{contacts, userConfig} {
+	for _, table := range []fsm.AnyTable{contacts, userConfig} {
 		for _, key := range fsm.Keys(tx, table, fsm.Prefix(name)) {
 			tx.Delete(table, key)
 		}

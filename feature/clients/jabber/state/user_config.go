@@ -20,7 +20,7 @@ const (
 	maxConfigSize   = 64 << 10 // bytes of all names and values
 )
 
-var userConfig = fsm.NewTable("jabber.user-config", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(UserConfigSince) // user, property name → value
+var userConfig = fsm.NewTable[[]byte, []byte]("jabber.user-config", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(UserConfigSince) // user, property name → value
 
 // UserConfigEntry changes the named properties of a user. An empty value deletes a property.
 func UserConfigEntry(name string, properties []*Field) *log.Entry {

@@ -26,15 +26,15 @@ const (
 
 // Tables of this module.
 var (
-	Elements   = fsm.NewTable("private.elements", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user, namespace, local name → element
-	countTable = fsm.NewTable("private.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))   // user → number of elements
+	Elements   = fsm.NewTable[[]byte, []byte]("private.elements", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user, namespace, local name → element
+	countTable = fsm.NewTable[[]byte, []byte]("private.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))   // user → number of elements
 )
 
 // Module returns the module of private storage.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/clients/private/state",
-		Tables:      []*fsm.Table{Elements, countTable},
+		Tables:      []fsm.AnyTable{Elements, countTable},
 		Handlers:    map[log.Kind]fsm.Handler{log.PrivateSet: fsm.Handle(set)},
 		UserDeleted: DeleteUser,
 		UserRenamed: fsm.MoveRows(Elements, countTable),

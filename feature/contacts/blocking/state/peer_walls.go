@@ -17,8 +17,8 @@ const SincePeerWalls log.ClusterVersion = 6
 
 // Tables with the copies of the peer clusters' walls.
 var (
-	PeerWalls       = fsm.NewTable("blocking.peer-walls", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SincePeerWalls)        // peer ID → PeerWalls
-	PeerWallMembers = fsm.NewTable("blocking.peer-wall-members", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SincePeerWalls) // bare JID, peer ID, party key → former JIDs, one per line
+	PeerWalls       = fsm.NewTable[[]byte, []byte]("blocking.peer-walls", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SincePeerWalls)        // peer ID → PeerWalls
+	PeerWallMembers = fsm.NewTable[[]byte, []byte]("blocking.peer-wall-members", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SincePeerWalls) // bare JID, peer ID, party key → former JIDs, one per line
 )
 
 // Key identifies a party's group: a wall group within its cluster, and an LDAP group in the whole mesh.

@@ -29,7 +29,7 @@ var (
 const maxText = 3071
 
 // PrivacyTable holds the privacy lists. A row stays until its user is deleted, so that its revision only rises.
-var PrivacyTable = fsm.NewTable("blocking.privacy", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5) // user → all lists
+var PrivacyTable = fsm.NewTable[[]byte, []byte]("blocking.privacy", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5) // user → all lists
 
 // Traffic is a set of stanza classes that an item applies to.
 type Traffic uint32

@@ -25,8 +25,8 @@ const maxChange = 10_000
 
 // Tables of this module.
 var (
-	Lists      = fsm.NewTable("blocking.lists", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))  // user, address → empty, or fromList
-	countTable = fsm.NewTable("blocking.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → number of addresses
+	Lists      = fsm.NewTable[[]byte, []byte]("blocking.lists", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))  // user, address → empty, or fromList
+	countTable = fsm.NewTable[[]byte, []byte]("blocking.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → number of addresses
 )
 
 // fromList marks a block that a privacy list wrote. It applies as an item of that list, whereas one of the blocking
@@ -37,7 +37,7 @@ var fromList = []byte{1}
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/contacts/blocking/state",
-		Tables: []*fsm.Table{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, wallTimes, groups.WallGroups, groups.WallMembers, PeerWalls, PeerWallMembers},
+		Tables: []fsm.AnyTable{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, wallTimes, groups.WallGroups, groups.WallMembers, PeerWalls, PeerWallMembers},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.BlockAdd: add, log.BlockRemove: remove, log.PrivacyPut: fsm.HandleEntry(putList), log.PrivacyDefault: fsm.HandleEntry(setDefault),
 			log.WallPut: putWall, log.WallGroup: changeGroup, log.WallPeer: fsm.Handle(changePeerWalls),
@@ -51,7 +51,7 @@ func Module() fsm.Module {
 		RightsShelved:    shelveWalls,
 		ContactRenamed:   fsm.ForContacts(renameUser),
 		Revoked:          laterWallMembers,
-		RevokedBy:        []*fsm.Table{groups.Members, groups.Rosters},
+		RevokedBy:        []fsm.AnyTable{groups.Members, groups.Rosters},
 	}
 }
 

@@ -25,10 +25,10 @@ const (
 )
 
 // Walls is the table of ethical walls.
-var Walls = fsm.NewTable("blocking.walls", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(5) // name → wall
+var Walls = fsm.NewTable[[]byte, []byte]("blocking.walls", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(5) // name → wall
 
 // wallTimes maps a peer ID, or "", and the name of a wall to the time at which this cluster got the wall.
-var wallTimes = fsm.NewTable("blocking.wall-times", fsm.Impersonal).Since(log.MembershipPeriods)
+var wallTimes = fsm.NewTable[[]byte, []byte]("blocking.wall-times", fsm.Impersonal).Since(log.MembershipPeriods)
 
 // WallCreated returns when this cluster got a wall; zero if that was below log.MembershipPeriods.
 func WallCreated(r fsm.Reader, peerID, name string) time.Time {

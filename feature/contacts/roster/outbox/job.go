@@ -29,7 +29,7 @@ func Setup(reg *router.Registry) {
 		senderOf(c).flush(c, index, func(err error) { reply(nil, err) })
 	})
 	reg.Schedule(router.Job{
-		Name: "subscription-outbox", Tables: []*fsm.Table{state.Outbox}, FirstRetry: grace, MaxRetry: stepTimeout,
+		Name: "subscription-outbox", Tables: []fsm.AnyTable{state.Outbox}, FirstRetry: grace, MaxRetry: stepTimeout,
 		Step: func(ctx context.Context) (bool, error) { return sweep(ctx, reg.Router()) },
 	})
 }

@@ -7,7 +7,7 @@ import (
 
 // approvals indexes subscription pre-approvals by contact. The contact's own roster has no item for one,
 // so deleting the contact would otherwise leave it to the next account with that name.
-var approvals = fsm.NewTable("roster.approvals", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(5) // contact, user → empty
+var approvals = fsm.NewTable[[]byte, []byte]("roster.approvals", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(5) // contact, user → empty
 
 // indexApproval records a change of Item.Approved.
 func indexApproval(tx *fsm.Tx, owner, contact jid.JID, before, after bool) {

@@ -8,8 +8,8 @@ import (
 
 // While a local account has the JID of a peer cluster's user, the subscriptions with the peer's user are shelved.
 var (
-	shelvedItems    = fsm.NewTable("roster.shelved", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover)        // user, placeholder JID → item
-	shelvedContacts = fsm.NewTable("roster.shelved-contacts", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // placeholder JID, user → empty
+	shelvedItems    = fsm.NewTable[[]byte, []byte]("roster.shelved", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover)        // user, placeholder JID → item
+	shelvedContacts = fsm.NewTable[[]byte, []byte]("roster.shelved-contacts", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // placeholder JID, user → empty
 )
 
 // shelveContact implements fsm.Module.RightsShelved.

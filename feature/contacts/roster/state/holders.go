@@ -14,8 +14,8 @@ import (
 // remoteHolders indexes the items of contacts without a local account, who have no roster here that would lead to them.
 // IndexEntry builds it in steps, and every write updates it from the first step on.
 var (
-	remoteHolders = fsm.NewTable("roster.holders", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // contact, user → empty
-	holdersKey    = []byte("/built")                                                                                    // → key in rosterTable of the next roster to index; empty when all are
+	remoteHolders = fsm.NewTable[[]byte, []byte]("roster.holders", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // contact, user → empty
+	holdersKey    = []byte("/built")                                                                                                    // → key in rosterTable of the next roster to index; empty when all are
 )
 
 const indexStep = 1000 // an IndexEntry ends with the roster that reaches this many rows

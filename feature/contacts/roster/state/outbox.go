@@ -13,7 +13,7 @@ import (
 
 // Outbox holds the subscription stanzas that follow from applied entries, until package outbox has sent them.
 // A row's owner is the JID whose request caused it, also if the row is an automatic answer to that JID.
-var Outbox = fsm.NewTable("roster.outbox", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(log.SubscriptionOutbox) // owner, log index, position → OutboxRow
+var Outbox = fsm.NewTable[[]byte, []byte]("roster.outbox", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(log.SubscriptionOutbox) // owner, log index, position → OutboxRow
 
 // Outgoing is a row of the Outbox.
 type Outgoing struct {

@@ -37,16 +37,16 @@ var (
 
 // Tables of this module.
 var (
-	Rosters      = fsm.NewTable("roster.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))   // user, contact → item
-	rosterTable  = fsm.NewTable("roster.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → version and counters
-	removedTable = fsm.NewTable("roster.removed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user, revision (eight bytes, big-endian) → contact
+	Rosters      = fsm.NewTable[[]byte, []byte]("roster.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))   // user, contact → item
+	rosterTable  = fsm.NewTable[[]byte, []byte]("roster.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → version and counters
+	removedTable = fsm.NewTable[[]byte, []byte]("roster.removed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user, revision (eight bytes, big-endian) → contact
 )
 
 // Module returns the module of rosters.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/contacts/roster/state",
-		Tables: []*fsm.Table{Rosters, rosterTable, removedTable, approvals, unsubscribed.Table, remoteHolders, shelvedItems, shelvedContacts, Outbox},
+		Tables: []fsm.AnyTable{Rosters, rosterTable, removedTable, approvals, unsubscribed.Table, remoteHolders, shelvedItems, shelvedContacts, Outbox},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.RosterSet:     fsm.HandleEntry(setItem),
 			log.RosterIndex:   indexHolders,

@@ -18,13 +18,13 @@ import (
 const MaxCard = 128 << 10
 
 // Cards is the table of vCards.
-var Cards = fsm.NewTable("vcard.cards", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user → vCard element
+var Cards = fsm.NewTable[[]byte, []byte]("vcard.cards", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user → vCard element
 
 // Module returns the module of vCards.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/contacts/vcard/state",
-		Tables:      []*fsm.Table{Cards},
+		Tables:      []fsm.AnyTable{Cards},
 		Handlers:    map[log.Kind]fsm.Handler{log.VCardSet: fsm.Handle(set)},
 		UserDeleted: DeleteUser,
 		UserRenamed: fsm.MoveRows(Cards),

@@ -29,13 +29,13 @@ const MaxDialogs = 8
 const MaxDialogBytes = 4 << 10
 
 // Dialogs holds the inbound subscriptions.
-var Dialogs = fsm.NewTable("sipfederation.dialogs", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(5) // user, watcher, ID → Dialog
+var Dialogs = fsm.NewTable[[]byte, []byte]("sipfederation.dialogs", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(5) // user, watcher, ID → Dialog
 
 // Module returns the module.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/federation/sipfederation/state",
-		Tables:      []*fsm.Table{Dialogs, user.ArrivalTable},
+		Tables:      []fsm.AnyTable{Dialogs, user.ArrivalTable},
 		Handlers:    map[log.Kind]fsm.Handler{log.SIPDialogPut: fsm.Handle(put), log.SIPDialogDelete: fsm.Handle(remove), log.SIPUserAdopt: fsm.Handle(adopt)},
 		UserDeleted: deleteUser, // also after a rename: the peer subscribed to the old address
 	}

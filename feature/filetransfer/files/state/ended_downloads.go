@@ -11,7 +11,7 @@ import (
 
 // ended lists the accounts that release 1.9 or earlier deleted. That ended the downloads of their files, which a later
 // deletion does not. The files return with the account, or are deleted with it.
-var ended = fsm.NewTable("files.ended", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)).Since(log.DiscreetRaise) // alias → nothing
+var ended = fsm.NewTable[[]byte, []byte]("files.ended", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)).Since(log.DiscreetRaise) // alias → nothing
 
 // DownloadEnded reports whether the owner's deletion has ended the download of a file.
 func DownloadEnded(r fsm.Reader, f File) bool { return hasEnded(r, f.Owner) }

@@ -40,9 +40,9 @@ var (
 )
 
 var (
-	files  = fsm.NewTable("files.files", fsm.Naming(fsm.WithPurge, fsm.Exported))    // id → Row
-	owned  = fsm.NewTable("files.owned", fsm.ByKey(1, fsm.WithPurge, fsm.Internal))  // owner, id → nothing
-	usages = fsm.NewTable("files.usages", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)) // owner, or "" for all → Usage
+	files  = fsm.NewTable[[]byte, []byte]("files.files", fsm.Naming(fsm.WithPurge, fsm.Exported))    // id → Row
+	owned  = fsm.NewTable[[]byte, []byte]("files.owned", fsm.ByKey(1, fsm.WithPurge, fsm.Internal))  // owner, id → nothing
+	usages = fsm.NewTable[[]byte, []byte]("files.usages", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)) // owner, or "" for all → Usage
 )
 
 // Files is the table of files, for who follows its changes (DecodeGone).
@@ -52,7 +52,7 @@ var Files = files
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/filetransfer/files/state",
-		Tables: []*fsm.Table{files, owned, usages, trail, ended},
+		Tables: []fsm.AnyTable{files, owned, usages, trail, ended},
 		Handlers: map[log.Kind]fsm.Handler{log.FilePut: fsm.Handle(put), log.FileRemove: fsm.Handle(remove), log.FileHold: fsm.Handle(hold),
 			log.FileTrail: fsm.Handle(note), log.FileTrailTrim: fsm.Handle(forgetTrail), log.FileVerdict: fsm.Handle(judge), log.FileCopied: fsm.Handle(copied)},
 		Upgraded:       keepDownloadsEnded,

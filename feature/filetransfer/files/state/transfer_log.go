@@ -20,7 +20,7 @@ const (
 	maxAddress = 3100 // bytes of an address of a person or room
 )
 
-var trail = fsm.NewTable("files.trail", fsm.ByField("who", fsm.AfterPeriod, fsm.Shown(&filespb.Event{}))) // time, mark → Event
+var trail = fsm.NewTable[[]byte, *filespb.Event]("files.trail", fsm.ByField("who", fsm.AfterPeriod, fsm.Shown)) // time, mark → Event
 
 // What happened to a file.
 const (

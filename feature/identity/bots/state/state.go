@@ -26,9 +26,9 @@ const Suffix = "-bot"
 
 // Tables of this module.
 var (
-	accounts    = fsm.NewTable("bots.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)  // bare JID → BotRow
-	Credentials = fsm.NewTable("bots.credentials", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since) // ID → Credential
-	byJID       = fsm.NewTable("bots.jids", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)        // account or target, ID → empty
+	accounts    = fsm.NewTable[[]byte, []byte]("bots.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)  // bare JID → BotRow
+	Credentials = fsm.NewTable[[]byte, []byte]("bots.credentials", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since) // ID → Credential
+	byJID       = fsm.NewTable[[]byte, []byte]("bots.jids", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)        // account or target, ID → empty
 )
 
 // Ownership reports whether a persistent room exists, and whether a user is one of its owners.
@@ -38,7 +38,7 @@ type Ownership func(r fsm.Reader, room, user string) (exists, owner bool)
 func Module(rooms Ownership) fsm.Module {
 	return fsm.Module{
 		Name:         "feature/identity/bots/state",
-		Tables:       []*fsm.Table{accounts, Credentials, byJID},
+		Tables:       []fsm.AnyTable{accounts, Credentials, byJID},
 		Handlers:     map[log.Kind]fsm.Handler{log.BotCreate: fsm.Handle(create), log.BotGrant: rooms.grant, log.BotRevoke: fsm.Handle(revoke), log.BotUsage: fsm.Handle(report)},
 		UserDeleted:  userDeleted,
 		UserRevoked:  userRevoked,
@@ -77,7 +77,7 @@ func Bots(r fsm.Reader) (all []string) {
 
 // InUse reports whether the cluster has a bot or a webhook.
 func InUse(r fsm.Reader) (found bool) {
-	for _, t := range []*fsm.Table{accounts, Credentials} {
+	for _, t := range []fsm.AnyTable{accounts, Credentials} {
 		r.Scan(t, nil, nil, func(_, _ []byte) bool { found = true; return false })
 	}
 	return found

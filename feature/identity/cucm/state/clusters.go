@@ -17,7 +17,7 @@ const (
 	maxPEM      = 64 << 10 // bytes of certificates
 )
 
-var managers = fsm.NewTable("sync.managers", fsm.Impersonal) // name → Manager
+var managers = fsm.NewTable[[]byte, []byte]("sync.managers", fsm.Impersonal) // name → Manager
 
 // Manager is a call manager beside that of the settings: a central cluster serves the people of several.
 type Manager struct {

@@ -20,8 +20,8 @@ const SinceConfig log.ClusterVersion = 5
 const MaxConfig = 900 << 10
 
 var (
-	configs  = fsm.NewTable("sync.config", fsm.Impersonal).Since(SinceConfig)   // source and a zero byte → Config without profiles
-	profiles = fsm.NewTable("sync.profiles", fsm.Impersonal).Since(SinceConfig) // source, UUID → Profile
+	configs  = fsm.NewTable[[]byte, []byte]("sync.config", fsm.Impersonal).Since(SinceConfig)   // source and a zero byte → Config without profiles
+	profiles = fsm.NewTable[[]byte, []byte]("sync.profiles", fsm.Impersonal).Since(SinceConfig) // source, UUID → Profile
 )
 
 // The parts of CUCM's configuration; sync.proto describes them.
@@ -118,7 +118,7 @@ func setConfig(tx *fsm.Tx, e *log.Entry, body *Config) error {
 }
 
 // dropRows deletes the rows of one CUCM cluster.
-func dropRows(tx *fsm.Tx, source string, tables ...*fsm.Table) {
+func dropRows(tx *fsm.Tx, source string, tables ...fsm.AnyTable) {
 	for _, t := range tables {
 		for _, key := range fsm.Keys(tx, t, fsm.Prefix(source)) {
 			tx.Delete(t, key)

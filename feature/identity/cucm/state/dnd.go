@@ -11,7 +11,7 @@ import (
 
 // dndSet lets the next synchronizing node turn off what this one turned on. It is keyed by UUID, because the phones of a
 // renamed or deleted user need that too.
-var dndSet = fsm.NewTable("sync.dnd", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceConfig) // source, UUID → empty
+var dndSet = fsm.NewTable[[]byte, []byte]("sync.dnd", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceConfig) // source, UUID → empty
 
 // DNDEntry records that do not disturb is being turned on for CUCM users, or has been turned off.
 func DNDEntry(source string, uuids []string, on bool) *log.Entry {

@@ -15,8 +15,8 @@ import (
 const MaxLines = 100
 
 var (
-	lines = fsm.NewTable("sync.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(&syncpb.Holder{}))) // address → the user's lines and devices
-	reach = fsm.NewTable("sync.reach", fsm.Naming(fsm.WithAccount, fsm.Internal))                  // number or name of a device, address → whether it tells of the user's presence
+	lines = fsm.NewTable[[]byte, *syncpb.Holder]("sync.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)) // address → the user's lines and devices
+	reach = fsm.NewTable[[]byte, []byte]("sync.reach", fsm.Naming(fsm.WithAccount, fsm.Internal))        // number or name of a device, address → whether it tells of the user's presence
 )
 
 // LineTable is what changes when users' lines and devices do.

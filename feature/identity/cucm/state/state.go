@@ -25,8 +25,8 @@ const (
 )
 
 var (
-	people = fsm.NewTable("sync.people", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(&syncpb.Person{}))) // address → Person without its address
-	about  = fsm.NewTable("sync.about", fsm.Naming(fsm.AfterPeriod, fsm.Internal))                   // "status" → Status, "confirmed" → Confirm; those of a further call manager end with its name
+	people = fsm.NewTable[[]byte, *syncpb.Person]("sync.people", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)) // address → Person without its address
+	about  = fsm.NewTable[[]byte, []byte]("sync.about", fsm.Naming(fsm.AfterPeriod, fsm.Internal))         // "status" → Status, "confirmed" → Confirm; those of a further call manager end with its name
 )
 
 func statusKey(source string) []byte    { return aboutKey("status", source) }
@@ -46,7 +46,7 @@ var UserTable = people
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/identity/cucm/state",
-		Tables: []*fsm.Table{people, about, lines, reach, managers, configs, profiles, dndSet},
+		Tables: []fsm.AnyTable{people, about, lines, reach, managers, configs, profiles, dndSet},
 		Handlers: map[log.Kind]fsm.Handler{log.SyncUsers: fsm.Handle(setPeople), log.SyncStatus: fsm.Handle(setStatus), log.SyncConfirm: fsm.Handle(confirm), log.SyncLines: fsm.Handle(setLines),
 			log.SyncManager: fsm.Handle(setManager), log.SyncConfig: fsm.HandleEntry(setConfig), log.SyncDND: fsm.Handle(setDND)},
 		UserDeleted:  forget,

@@ -17,13 +17,13 @@ import (
 const MaxText = 256
 
 // Table has the details: user → Row.
-var Table = fsm.NewTable("details.details", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(log.Departments)
+var Table = fsm.NewTable[[]byte, []byte]("details.details", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(log.Departments)
 
 // Module returns the module of users' details.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/identity/details/state",
-		Tables:       []*fsm.Table{Table},
+		Tables:       []fsm.AnyTable{Table},
 		Handlers:     map[log.Kind]fsm.Handler{log.UserDetails: fsm.Handle(set)},
 		UserDeleted:  deleteUser,
 		UserRenamed:  fsm.MoveRows(Table),

@@ -10,7 +10,7 @@ import (
 )
 
 func TestGolden(t *testing.T) {
-	goldentest.Control(t, []fsm.Module{{Name: "revisions", Tables: []*fsm.Table{groups.Revisions}}, state.Module()},
+	goldentest.Control(t, []fsm.Module{{Name: "revisions", Tables: []fsm.AnyTable{groups.Revisions}}, state.Module()},
 		goldentest.Record(state.LossesEntry(3, 0, false)),
 	)
 }

@@ -30,7 +30,7 @@ const MaxDuties = 500
 
 // Tables of this module.
 var (
-	Duties = fsm.NewTable("duties.duties", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID → Row
+	Duties = fsm.NewTable[[]byte, []byte]("duties.duties", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID → Row
 	byID   = compliance.DutyIDs
 )
 
@@ -45,7 +45,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/identity/duties/state",
-		Tables:   []*fsm.Table{Duties, byID},
+		Tables:   []fsm.AnyTable{Duties, byID},
 		Handlers: map[log.Kind]fsm.Handler{log.DutyPut: fsm.Handle(put), log.DutyDelete: fsm.Handle(remove), log.DutyShift: fsm.Handle(shift)},
 	}
 }

@@ -11,7 +11,7 @@ import (
 )
 
 // formerGroups outlives an account, as its room messages do, to which ethical walls still apply.
-var formerGroups = fsm.NewTable("groups.former", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.FormerGroups) // user.ReleaseKey of the alias → fsm.Key of the IDs
+var formerGroups = fsm.NewTable[[]byte, []byte]("groups.former", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.FormerGroups) // user.ReleaseKey of the alias → fsm.Key of the IDs
 
 // recordFormerGroups is fsm.Module.UserDeleting. name is an alias if the account was deleted earlier.
 func recordFormerGroups(tx *fsm.Tx, name string) error {

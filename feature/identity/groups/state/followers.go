@@ -20,9 +20,9 @@ const MaxFollowedMembers = 5000
 
 // Tables of the followed groups.
 var (
-	Followed    = fsm.NewTable("groups.followed", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(log.Departments)       // group ID → FollowedRow
-	Followers   = fsm.NewTable("groups.followers", fsm.ByKey(2, fsm.WithAccount, fsm.Shown(nil))).Since(log.Departments)  // group ID, user → empty
-	followLinks = fsm.NewTable("groups.follow-links", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(log.Departments) // user → FollowLinks
+	Followed    = fsm.NewTable[[]byte, []byte]("groups.followed", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(log.Departments)       // group ID → FollowedRow
+	Followers   = fsm.NewTable[[]byte, []byte]("groups.followers", fsm.ByKey(2, fsm.WithAccount, fsm.Shown)).Since(log.Departments)       // group ID, user → empty
+	followLinks = fsm.NewTable[[]byte, []byte]("groups.follow-links", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(log.Departments) // user → FollowLinks
 )
 
 // Access is what the followers of a group get. The values are stored.

@@ -15,7 +15,7 @@ import (
 // since before log.MembershipPeriods. The rows follow the account, and its erasure leaves only their IDs in formerGroups.
 
 // periods maps the user.ReleaseKey of a JID or alias, and a group ID, to the times of joining and leaving in turn.
-var periods = fsm.NewTable("groups.periods", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(log.MembershipPeriods)
+var periods = fsm.NewTable[[]byte, []byte]("groups.periods", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(log.MembershipPeriods)
 
 // maxPeriods bounds the periods of one user in one group. Beyond it the oldest two are merged.
 const maxPeriods = 32

@@ -12,7 +12,7 @@ import (
 // TestRestoreRepeatsTheLossOfARole replays a later change on the earlier state, as a restore does.
 func TestRestoreRepeatsTheLossOfARole(t *testing.T) {
 	const id = "local:support"
-	for table, later := range map[*fsm.Table]state.Update{
+	for table, later := range map[fsm.AnyTable]state.Update{
 		state.Members: {ID: id, Remove: people[:1]},
 		state.Groups:  {ID: id, Role: new(operation.Role)},
 	} {

@@ -21,9 +21,9 @@ const (
 
 // Tables of the roster view.
 var (
-	Rosters   = fsm.NewTable("directory.groups", fsm.Naming(fsm.WithAccount, fsm.Internal))   // group ID → RosterRow
-	people    = fsm.NewTable("directory.people", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → PersonRow
-	Revisions = fsm.NewTable("directory.head", fsm.Impersonal)                                // headKey → Head; in a log record, its change precedes those of Rosters
+	Rosters   = fsm.NewTable[[]byte, []byte]("directory.groups", fsm.Naming(fsm.WithAccount, fsm.Internal))   // group ID → RosterRow
+	people    = fsm.NewTable[[]byte, []byte]("directory.people", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → PersonRow
+	Revisions = fsm.NewTable[[]byte, []byte]("directory.head", fsm.Impersonal)                                // headKey → Head; in a log record, its change precedes those of Rosters
 )
 
 var headKey = []byte("last")

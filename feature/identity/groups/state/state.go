@@ -24,17 +24,17 @@ const MaxName = 1000
 
 // Tables of this module.
 var (
-	Groups      = fsm.NewTable("groups.groups", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(Since)      // ID → GroupRow, which changes with each member
-	Members     = fsm.NewTable("groups.members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)         // ID, bare JID → Member
-	memberships = fsm.NewTable("groups.memberships", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil))).Since(Since) // bare JID, ID → empty
-	Sources     = fsm.NewTable("groups.sources", fsm.Impersonal).Since(Since)                                    // source → why its synchronization fails
+	Groups      = fsm.NewTable[[]byte, []byte]("groups.groups", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(Since) // ID → GroupRow, which changes with each member
+	Members     = fsm.NewTable[[]byte, []byte]("groups.members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)    // ID, bare JID → Member
+	memberships = fsm.NewTable[[]byte, []byte]("groups.memberships", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(Since) // bare JID, ID → empty
+	Sources     = fsm.NewTable[[]byte, []byte]("groups.sources", fsm.Impersonal).Since(Since)                               // source → why its synchronization fails
 )
 
 // Module returns the module of groups.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/identity/groups/state",
-		Tables:         []*fsm.Table{Groups, Members, memberships, Sources, Rosters, people, Revisions, formerGroups, periods, Followed, Followers, followLinks},
+		Tables:         []fsm.AnyTable{Groups, Members, memberships, Sources, Rosters, people, Revisions, formerGroups, periods, Followed, Followers, followLinks},
 		Handlers:       map[log.Kind]fsm.Handler{log.UserGroupUpdate: fsm.Handle(update), log.UserGroupSource: fsm.Handle(setSource), log.DirectoryGroup: fsm.Handle(updateRoster)},
 		UserCreated:    createUser,
 		UserDeleting:   recordFormerGroups,

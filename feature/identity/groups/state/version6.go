@@ -15,8 +15,8 @@ import (
 
 // Tables of wall groups below Since. They belong to the module of feature/contacts/blocking/state.
 var (
-	WallGroups  = fsm.NewTable("blocking.wall-groups", fsm.Impersonal).Since(5)                             // name → empty
-	WallMembers = fsm.NewTable("blocking.wall-members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(5) // group, bare JID → empty
+	WallGroups  = fsm.NewTable[[]byte, []byte]("blocking.wall-groups", fsm.Impersonal).Since(5)                             // name → empty
+	WallMembers = fsm.NewTable[[]byte, []byte]("blocking.wall-members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(5) // group, bare JID → empty
 )
 
 func earlierGroup(r fsm.Reader, id string) (Group, bool) {
@@ -64,7 +64,7 @@ func migrate(tx *fsm.Tx, from log.ClusterVersion) {
 		}
 		save(tx, g.ID, row)
 	}
-	for _, t := range []*fsm.Table{WallGroups, WallMembers} {
+	for _, t := range []fsm.AnyTable{WallGroups, WallMembers} {
 		for _, key := range fsm.Keys(tx, t, nil) {
 			tx.Delete(t, key)
 		}

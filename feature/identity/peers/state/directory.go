@@ -28,10 +28,10 @@ const (
 
 var (
 	// UserTable maps a bucket and a JID to the IDs of the peers that list the JID, earliest first.
-	UserTable      = fsm.NewTable("peering.users", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
-	bucketTable    = fsm.NewTable("peering.buckets", fsm.Impersonal).Since(Since)                               // peer ID, bucket → digest
-	duplicateTable = fsm.NewTable("peering.duplicates", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since) // JID → empty
-	countTable     = fsm.NewTable("peering.counts", fsm.Impersonal).Since(Since)                                // peer ID → users; "" → duplicates
+	UserTable      = fsm.NewTable[[]byte, []byte]("peering.users", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
+	bucketTable    = fsm.NewTable[[]byte, []byte]("peering.buckets", fsm.Impersonal).Since(Since)                               // peer ID, bucket → digest
+	duplicateTable = fsm.NewTable[[]byte, []byte]("peering.duplicates", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since) // JID → empty
+	countTable     = fsm.NewTable[[]byte, []byte]("peering.counts", fsm.Impersonal).Since(Since)                                // peer ID → users; "" → duplicates
 )
 
 // Hash returns a JID's bucket and its term of that bucket's digest.
@@ -61,7 +61,7 @@ func Homes(r fsm.Reader, name string) []string {
 // Digests returns the digest of each bucket of a peer's directory.
 func Digests(r fsm.Reader, id string) []uint64 { return digestsIn(r, bucketTable, id) }
 
-func digestsIn(r fsm.Reader, t *fsm.Table, id string) []uint64 {
+func digestsIn(r fsm.Reader, t fsm.AnyTable, id string) []uint64 {
 	digests := make([]uint64, Buckets)
 	r.Scan(t, []byte(id), nil, func(k, v []byte) bool {
 		digests[binary.BigEndian.Uint16(k[len(id):])] = binary.BigEndian.Uint64(v)
@@ -113,7 +113,7 @@ func ValidUser(name string, domains []string) bool {
 	return err == nil && j.Local != "" && j.IsBare() && j.String() == name && slices.Contains(domains, j.Domain)
 }
 
-func number(r fsm.Reader, t *fsm.Table, key []byte) uint64 {
+func number(r fsm.Reader, t fsm.AnyTable, key []byte) uint64 {
 	if v, ok := r.Get(t, key); ok {
 		return binary.BigEndian.Uint64(v)
 	}
@@ -121,7 +121,7 @@ func number(r fsm.Reader, t *fsm.Table, key []byte) uint64 {
 }
 
 // addTo adds modulo 2^64. Zero is stored as no row.
-func addTo(tx *fsm.Tx, t *fsm.Table, key []byte, delta uint64) {
+func addTo(tx *fsm.Tx, t fsm.AnyTable, key []byte, delta uint64) {
 	if sum := number(tx, t, key) + delta; sum == 0 {
 		tx.Delete(t, key)
 	} else {

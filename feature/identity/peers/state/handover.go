@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	removedTable = fsm.NewTable("peering.removed", fsm.Impersonal).Since(user.SinceHandover)                          // ID of a removed peer → its name
-	grantees     = fsm.NewTable("peering.grantees", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover) // user.PeerRightsJID → identity of the account that has those rights
+	removedTable = fsm.NewTable[[]byte, []byte]("peering.removed", fsm.Impersonal).Since(user.SinceHandover)                          // ID of a removed peer → its name
+	grantees     = fsm.NewTable[[]byte, []byte]("peering.grantees", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover) // user.PeerRightsJID → identity of the account that has those rights
 )
 
 // handOver runs before the peers that list a JID change, and after its identity has. If the JID passes to another

@@ -15,9 +15,9 @@ import (
 const tagBits = 20
 
 var (
-	ownIdentities    = fsm.NewTable("peering.own-identities", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // local user → identity
-	listedIdentities = fsm.NewTable("peering.identities", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover)          // peer ID, JID → identity
-	identityBuckets  = fsm.NewTable("peering.identity-buckets", fsm.Impersonal).Since(user.SinceHandover)                            // peer ID, bucket → digest
+	ownIdentities    = fsm.NewTable[[]byte, []byte]("peering.own-identities", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // local user → identity
+	listedIdentities = fsm.NewTable[[]byte, []byte]("peering.identities", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover)          // peer ID, JID → identity
+	identityBuckets  = fsm.NewTable[[]byte, []byte]("peering.identity-buckets", fsm.Impersonal).Since(user.SinceHandover)                            // peer ID, bucket → digest
 )
 
 func inexactIdentity(created time.Time) uint64 { return uint64(created.UnixMilli()) << tagBits }
@@ -56,7 +56,7 @@ func newIdentity(tx *fsm.Tx, name string) uint64 {
 	return inexactIdentity(tx.Time()) | hash%(1<<tagBits) | 1
 }
 
-func putIdentity(tx *fsm.Tx, t *fsm.Table, key string, identity uint64) {
+func putIdentity(tx *fsm.Tx, t fsm.AnyTable, key string, identity uint64) {
 	if old := number(tx, t, []byte(key)); old != identity && tx.Version() >= user.SinceHandover {
 		addTo(tx, t, []byte(key), identity-old)
 	}

@@ -11,7 +11,7 @@ import (
 )
 
 // nameTable maps a peer ID and a JID to the log index of the last change and the user's display name.
-var nameTable = fsm.NewTable("peering.names", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
+var nameTable = fsm.NewTable[[]byte, []byte]("peering.names", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
 
 // NameTerm returns what a user's display name adds to the digest of the user's bucket.
 func NameTerm(name, display string) uint64 {

@@ -41,16 +41,16 @@ const (
 
 // Tables of this module.
 var (
-	PeerTable       = fsm.NewTable("peering.peers", fsm.Impersonal).Since(Since)       // peer ID → Cluster
-	LocalTable      = fsm.NewTable("peering.local", fsm.Impersonal).Since(Since)       // one row: this cluster's name
-	invitationTable = fsm.NewTable("peering.invitations", fsm.Impersonal).Since(Since) // SHA-256 of the secret → InvitationRow
+	PeerTable       = fsm.NewTable[[]byte, []byte]("peering.peers", fsm.Impersonal).Since(Since)       // peer ID → Cluster
+	LocalTable      = fsm.NewTable[[]byte, []byte]("peering.local", fsm.Impersonal).Since(Since)       // one row: this cluster's name
+	invitationTable = fsm.NewTable[[]byte, []byte]("peering.invitations", fsm.Impersonal).Since(Since) // SHA-256 of the secret → InvitationRow
 )
 
 // Module returns the module of peering.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name: "feature/identity/peers/state",
-		Tables: []*fsm.Table{PeerTable, LocalTable, invitationTable, UserTable, nameTable, bucketTable, duplicateTable, countTable, UnconfirmedTable, removedTable,
+		Tables: []fsm.AnyTable{PeerTable, LocalTable, invitationTable, UserTable, nameTable, bucketTable, duplicateTable, countTable, UnconfirmedTable, removedTable,
 			ownIdentities, listedIdentities, identityBuckets, grantees},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.PeerInvite: fsm.Handle(invite), log.PeerAdd: fsm.Handle(add), log.PeerUpdate: fsm.HandleEntry(update), log.PeerRemove: fsm.HandleEntry(remove), log.PeerDirectory: fsm.HandleEntry(applyDirectory),

@@ -14,7 +14,7 @@ import (
 
 // UnconfirmedTable maps a peer ID and a JID to a journal position, followed by a byte after a deletion. From cluster
 // version 7, the account's ID follows if the first unconfirmed row is its deletion.
-var UnconfirmedTable = fsm.NewTable("peering.unconfirmed", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
+var UnconfirmedTable = fsm.NewTable[[]byte, []byte]("peering.unconfirmed", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
 
 const deletedSize = 9 // of a value without the ID
 

@@ -19,15 +19,15 @@ import (
 const MaxNumber = 32
 
 // Lines is the table of lines: user → number.
-var Lines = fsm.NewTable("phones.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil)))
+var Lines = fsm.NewTable[[]byte, []byte]("phones.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))
 
-var owners = fsm.NewTable("phones.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)) // number → user
+var owners = fsm.NewTable[[]byte, []byte]("phones.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)) // number → user
 
 // Module returns the module of phones.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/identity/phones/state",
-		Tables:       []*fsm.Table{Lines, owners},
+		Tables:       []fsm.AnyTable{Lines, owners},
 		Handlers:     map[log.Kind]fsm.Handler{log.PhoneLine: fsm.Handle(set)},
 		UserDeleted:  forget,
 		UserRenamed:  renameUser,

@@ -8,7 +8,7 @@ import (
 
 // derived has the roles that users have through their groups. feature/identity/groups/state maintains it, also for
 // renames and deletions.
-var derived = fsm.NewTable("roles.derived", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil))).Since(7) // user → role
+var derived = fsm.NewTable[[]byte, []byte]("roles.derived", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(7) // user → role
 
 // FromGroups returns the role that a user's groups grant, or "".
 func FromGroups(r fsm.Reader, name string) operation.Role {

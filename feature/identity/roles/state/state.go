@@ -26,15 +26,15 @@ const (
 )
 
 var (
-	roles = fsm.NewTable("roles.roles", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil))) // user → role
-	ended = fsm.NewTable("roles.ended", fsm.Naming(fsm.AfterPeriod, fsm.Credential))   // when it would have ended, session → nothing
+	roles = fsm.NewTable[[]byte, []byte]("roles.roles", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))    // user → role
+	ended = fsm.NewTable[[]byte, []byte]("roles.ended", fsm.Naming(fsm.AfterPeriod, fsm.Credential)) // when it would have ended, session → nothing
 )
 
 // Module returns the module of roles.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/identity/roles/state",
-		Tables:      []*fsm.Table{roles, derived, ended, tokens, TOTPTable},
+		Tables:      []fsm.AnyTable{roles, derived, ended, tokens, TOTPTable},
 		Handlers:    map[log.Kind]fsm.Handler{log.RoleSet: fsm.Handle(set), log.ConsoleEnd: fsm.Handle(end), log.APIToken: fsm.Handle(putToken), log.APITokenRevoke: fsm.Handle(revokeToken), log.TOTPChange: fsm.Handle(changeTOTP)},
 		UserDeleted: forget,
 		UserRenamed: fsm.MoveRows(roles, TOTPTable),

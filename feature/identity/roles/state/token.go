@@ -18,7 +18,7 @@ const (
 	MaxTokenLife = 2 * 366 * 24 * time.Hour
 )
 
-var tokens = fsm.NewTable("roles.tokens", fsm.Naming(fsm.WithAccount, fsm.Credential)) // hash of the secret → row
+var tokens = fsm.NewTable[[]byte, []byte]("roles.tokens", fsm.Naming(fsm.WithAccount, fsm.Credential)) // hash of the secret → row
 
 // Token lets a program use the interface in a role. Its secret is kept nowhere.
 type Token struct {

@@ -26,7 +26,7 @@ const (
 )
 
 // TOTPTable maps a user to a rolespb.TOTPRow.
-var TOTPTable = fsm.NewTable("roles.totp", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(6)
+var TOTPTable = fsm.NewTable[[]byte, []byte]("roles.totp", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(6)
 
 // TOTP is the state of a user's second factor.
 type TOTP struct {

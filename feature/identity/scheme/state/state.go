@@ -21,9 +21,9 @@ const Since log.ClusterVersion = 5
 
 // Tables of this module.
 var (
-	ProgressTable = fsm.NewTable("scheme.progress", fsm.Impersonal).Since(Since)                             // progressKey → Progress
-	planned       = fsm.NewTable("scheme.planned", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // old JID → new JID
-	skipped       = fsm.NewTable("scheme.skipped", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // old JID → Rename without from
+	ProgressTable = fsm.NewTable[[]byte, []byte]("scheme.progress", fsm.Impersonal).Since(Since)                             // progressKey → Progress
+	planned       = fsm.NewTable[[]byte, []byte]("scheme.planned", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // old JID → new JID
+	skipped       = fsm.NewTable[[]byte, []byte]("scheme.skipped", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // old JID → Rename without from
 
 	progressKey = []byte("latest")
 )
@@ -32,7 +32,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/identity/scheme/state",
-		Tables:       []*fsm.Table{ProgressTable, planned, skipped, UserIDTable},
+		Tables:       []fsm.AnyTable{ProgressTable, planned, skipped, UserIDTable},
 		Handlers:     map[log.Kind]fsm.Handler{log.SchemeStart: fsm.HandleEntry(start), log.SchemeSkip: fsm.Handle(skip), log.SchemeUserID: fsm.Handle(setUserID)},
 		UserDeleted:  deleteUser,
 		UserRenamed:  renameUser,

@@ -13,7 +13,7 @@ import (
 const SinceUserIDs log.ClusterVersion = 6
 
 // UserIDTable maps a JID to the one that the account had under the user-id scheme.
-var UserIDTable = fsm.NewTable("scheme.user-ids", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(SinceUserIDs)
+var UserIDTable = fsm.NewTable[[]byte, []byte]("scheme.user-ids", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(SinceUserIDs)
 
 // UserID returns the JID that an account had under the user-id scheme, or else its present one.
 func UserID(r fsm.Reader, who jid.JID) jid.JID {

@@ -21,7 +21,7 @@ const MaxBindings = 32
 
 const providerSize = 16 // bytes of the hash
 
-var bindings = fsm.NewTable("sso.bindings", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(user.SinceAccountIDs) // user, Binding.Provider → Binding.Subject
+var bindings = fsm.NewTable[[]byte, []byte]("sso.bindings", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(user.SinceAccountIDs) // user, Binding.Provider → Binding.Subject
 
 // Binding is a user's subject at one provider. It holds only hashes.
 type Binding = ssopb.Bind_Binding

@@ -22,12 +22,12 @@ const Since log.ClusterVersion = 5
 const IssuerSetting = "sso.oidc_issuer"
 
 var (
-	configs  = fsm.NewTable("sso.config", fsm.Impersonal).Since(Since)                                  // configKey → ConfigRow
-	sessions = fsm.NewTable("sso.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since) // user, NUL, ID → Session
-	subjects = fsm.NewTable("sso.subjects", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)   // hash of the NameID, key in sessions → nothing
-	replays  = fsm.NewTable("sso.replays", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)    // hash of the user, hash of the assertion ID → expiry
-	expiries = fsm.NewTable("sso.expiries", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)   // expiry, row type, key in sessions, replays or cutoffs → nothing
-	cutoffs  = fsm.NewTable("sso.cutoffs", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)      // user, or NUL and the hash of a deleted one → time of the last revocation
+	configs  = fsm.NewTable[[]byte, []byte]("sso.config", fsm.Impersonal).Since(Since)                                  // configKey → ConfigRow
+	sessions = fsm.NewTable[[]byte, []byte]("sso.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since) // user, NUL, ID → Session
+	subjects = fsm.NewTable[[]byte, []byte]("sso.subjects", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)   // hash of the NameID, key in sessions → nothing
+	replays  = fsm.NewTable[[]byte, []byte]("sso.replays", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)    // hash of the user, hash of the assertion ID → expiry
+	expiries = fsm.NewTable[[]byte, []byte]("sso.expiries", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)   // expiry, row type, key in sessions, replays or cutoffs → nothing
+	cutoffs  = fsm.NewTable[[]byte, []byte]("sso.cutoffs", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)      // user, or NUL and the hash of a deleted one → time of the last revocation
 
 	configKey = []byte("saml")
 )
@@ -36,7 +36,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/identity/sso/state",
-		Tables:      []*fsm.Table{configs, sessions, subjects, replays, expiries, cutoffs, bindings},
+		Tables:      []fsm.AnyTable{configs, sessions, subjects, replays, expiries, cutoffs, bindings},
 		Handlers:    map[log.Kind]fsm.Handler{log.SSOConfigure: fsm.Handle(configure), log.SSOLogin: fsm.Handle(login), log.SSOEnd: fsm.Handle(end), log.SSOBind: fsm.Handle(bind)},
 		UserDeleted: userDeleted,
 		UserRenamed: userRenamed,

@@ -32,16 +32,16 @@ const (
 
 // Tables of this module.
 var (
-	Requests = fsm.NewTable("acknowledgements.requests", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments)            // room, request ID → RequestRow
-	readers  = fsm.NewTable("acknowledgements.readers", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments).Unwatched() // request ID, occupant ID → Reader
-	counts   = fsm.NewTable("acknowledgements.counts", fsm.Impersonal).Since(log.Departments).Unwatched()                             // room → number of requests
+	Requests = fsm.NewTable[[]byte, []byte]("acknowledgements.requests", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments)            // room, request ID → RequestRow
+	readers  = fsm.NewTable[[]byte, []byte]("acknowledgements.readers", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments).Unwatched() // request ID, occupant ID → Reader
+	counts   = fsm.NewTable[[]byte, []byte]("acknowledgements.counts", fsm.Impersonal).Since(log.Departments).Unwatched()                             // room → number of requests
 )
 
 // Module returns the message log's module of acknowledgements.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/messaging/acknowledgements/state",
-		Tables:   []*fsm.Table{Requests, readers, counts},
+		Tables:   []fsm.AnyTable{Requests, readers, counts},
 		Handlers: map[log.Kind]fsm.Handler{log.Acknowledge: fsm.Handle(acknowledge), log.AcknowledgeCleanUp: fsm.Handle(cleanUp)},
 	}
 }

@@ -24,11 +24,11 @@ const (
 )
 
 // Table holds the announcements by ID.
-var Table = fsm.NewTable("announcements.items", fsm.Impersonal).Since(7)
+var Table = fsm.NewTable[[]byte, []byte]("announcements.items", fsm.Impersonal).Since(7)
 
 var (
-	received = fsm.NewTable("announcements.received", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(7) // user → ID
-	counters = fsm.NewTable("announcements.counters", fsm.Impersonal).Since(7)                              // ID → number of recipients; lastID → ID
+	received = fsm.NewTable[[]byte, []byte]("announcements.received", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(7) // user → ID
+	counters = fsm.NewTable[[]byte, []byte]("announcements.counters", fsm.Impersonal).Since(7)                              // ID → number of recipients; lastID → ID
 	lastID   = []byte("last")
 )
 
@@ -43,7 +43,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/messaging/announcements/state",
-		Tables:   []*fsm.Table{Table, received, counters},
+		Tables:   []fsm.AnyTable{Table, received, counters},
 		Handlers: map[log.Kind]fsm.Handler{log.AnnouncementPut: fsm.Handle(put), log.AnnouncementRemove: fsm.Handle(remove), log.AnnouncementDelivered: fsm.Handle(delivered)},
 		UserDeleted: func(tx *fsm.Tx, name string) error {
 			if Received(tx, name) != 0 {
@@ -121,7 +121,7 @@ func Recipients(r fsm.Reader, id uint64) uint64 { return number(r, counters, enc
 
 func encode(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
-func number(r fsm.Reader, t *fsm.Table, key []byte) uint64 {
+func number(r fsm.Reader, t fsm.AnyTable, key []byte) uint64 {
 	if value, ok := r.Get(t, key); ok {
 		return binary.BigEndian.Uint64(value)
 	}

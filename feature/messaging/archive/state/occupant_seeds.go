@@ -12,7 +12,7 @@ import (
 
 // occupantSeeds holds the seeds of local and peer accounts that were renamed or have moved. A row applies only to the
 // generation that it names, which is 0 for a peer's user, so a new local account never inherits one.
-var occupantSeeds = fsm.NewTable("archive.occupant-seeds", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(user.SinceHandover) // user.ReleaseKey → generation, seed
+var occupantSeeds = fsm.NewTable[[]byte, []byte]("archive.occupant-seeds", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(user.SinceHandover) // user.ReleaseKey → generation, seed
 
 // OccupantSeed returns the value from which this cluster's MUC rooms derive the occupant IDs (XEP-0421) of a bare JID's
 // present holder. It differs between the holders of a JID, and stays with an account through renames and moves.

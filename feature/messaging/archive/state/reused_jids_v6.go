@@ -16,7 +16,7 @@ import (
 //
 // The value is a time in Unix nanoseconds. If the JID's only holder so far was renamed, the hash of its new JID follows.
 // Under mergeKey, the value is the log index of the latest rename onto the reused JID, and an author, for release 1.6.
-var reusedJIDs = fsm.NewTable("archive.reused-jids", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(user.SinceHandover)
+var reusedJIDs = fsm.NewTable[[]byte, []byte]("archive.reused-jids", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(user.SinceHandover)
 
 // HolderChanged returns when a JID last changed its holder, or the zero time if no change is recorded.
 func HolderChanged(r fsm.Reader, name string) time.Time {

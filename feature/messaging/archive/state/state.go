@@ -60,13 +60,13 @@ var (
 )
 
 // Table holds a row for each user who has chosen.
-var Table = fsm.NewTable("archive.prefs", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user → Prefs
+var Table = fsm.NewTable[[]byte, []byte]("archive.prefs", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user → Prefs
 
 // Module returns the module of archive preferences.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/archive/state",
-		Tables:         []*fsm.Table{Table, mentions.Table, reusedJIDs, occupantSeeds},
+		Tables:         []fsm.AnyTable{Table, mentions.Table, reusedJIDs, occupantSeeds},
 		Handlers:       map[log.Kind]fsm.Handler{log.ArchivePrefs: fsm.Handle(set)},
 		UserDeleted:    DeleteUser,
 		UserDeleting:   holderLeft,

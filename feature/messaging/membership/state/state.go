@@ -24,8 +24,8 @@ const MaxChanges = 250
 
 // Tables of this module.
 var (
-	Records = fsm.NewTable("membership.records", fsm.ByKey(2, fsm.WithAccount, fsm.Shown(&membershippb.Row{}))).Since(Since) // room, user → Row
-	byUser  = fsm.NewTable("membership.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)                     // user, room → empty
+	Records = fsm.NewTable[[]byte, *membershippb.Row]("membership.records", fsm.ByKey(2, fsm.WithAccount, fsm.Shown)).Since(Since) // room, user → Row
+	byUser  = fsm.NewTable[[]byte, []byte]("membership.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)           // user, room → empty
 )
 
 var (
@@ -37,7 +37,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/membership/state",
-		Tables:         []*fsm.Table{Records, byUser},
+		Tables:         []fsm.AnyTable{Records, byUser},
 		Handlers:       map[log.Kind]fsm.Handler{log.MembershipUpdate: fsm.Handle(update)},
 		UserDeleted:    deleteUser,
 		UserRenamed:    renameUser,
@@ -173,7 +173,7 @@ func Rooms(r fsm.Reader) (all []string) {
 	return all
 }
 
-func secondParts(r fsm.Reader, t *fsm.Table, first string) (all []string) {
+func secondParts(r fsm.Reader, t fsm.AnyTable, first string) (all []string) {
 	for _, key := range fsm.Keys(r, t, fsm.Prefix(first)) {
 		all = append(all, string(key[len(first)+1:]))
 	}

@@ -9,7 +9,7 @@ import (
 
 // A node decides from the control log whether to hold a message for an account that is moving here. That log may lag, so
 // this log records the end of the hold. A message held after it would never reach the recipient's archive.
-var endedHolds = fsm.NewTable("message.ended-holds", fsm.Impersonal).Since(user.SinceHandover) // Put.Hold → empty
+var endedHolds = fsm.NewTable[[]byte, []byte]("message.ended-holds", fsm.Impersonal).Since(user.SinceHandover) // Put.Hold → empty
 
 // EndHoldEntry makes later messages with this Put.Hold ordinary ones. It is idempotent.
 func EndHoldEntry(id uint64) *log.Entry {

@@ -14,7 +14,7 @@ import (
 const claimsSince log.ClusterVersion = 7
 
 // forgotten holds the sessions that have ended within the last remember records. endedTable expires its rows.
-var forgotten = fsm.NewTable("message.forgotten", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched().Since(claimsSince) // session → empty
+var forgotten = fsm.NewTable[[]byte, []byte]("message.forgotten", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched().Since(claimsSince) // session → empty
 
 // Claim is a node's request to own a session that a client resumes there.
 type Claim = messagepb.Claim

@@ -12,7 +12,7 @@ import (
 
 // ErasedLinks remembers the uploaded files that erased messages had, until the files feature has ended them. It is written
 // with the erasure, so a crash loses none.
-var ErasedLinks = fsm.NewTable("message.erased-links", fsm.Naming(fsm.WithPurge, fsm.Internal)).Since(log.OwnedContent) // download key, sender, recipient → time of the first such message, number of the last erasure
+var ErasedLinks = fsm.NewTable[[]byte, []byte]("message.erased-links", fsm.Naming(fsm.WithPurge, fsm.Internal)).Since(log.OwnedContent) // download key, sender, recipient → time of the first such message, number of the last erasure
 
 // maxErasedLinks is the number of links of one message that are remembered. Its other files stay.
 const maxErasedLinks = 32

@@ -17,8 +17,8 @@ import (
 // the purges and renames that it must repeat are journaled.
 
 var (
-	boundary    = fsm.NewTable("message.boundary", fsm.Impersonal).Since(5)                         // one BoundaryRow, from the first MoveEntry on; and removedKey
-	edits       = fsm.NewTable("message.edits", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(5) // number → EditRow
+	boundary    = fsm.NewTable[[]byte, []byte]("message.boundary", fsm.Impersonal).Since(5)                         // one BoundaryRow, from the first MoveEntry on; and removedKey
+	edits       = fsm.NewTable[[]byte, []byte]("message.edits", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(5) // number → EditRow
 	boundaryKey = []byte("moved")
 )
 
@@ -95,7 +95,7 @@ func move(tx *fsm.Tx, body *messagepb.Move) error {
 }
 
 // numbersBelow returns up to MaxSweep keys of a table in [from, before).
-func numbersBelow(r fsm.Reader, t *fsm.Table, from, before uint64) (numbers []uint64, more bool) {
+func numbersBelow(r fsm.Reader, t fsm.AnyTable, from, before uint64) (numbers []uint64, more bool) {
 	r.Scan(t, nil, numberKey(from), func(k, _ []byte) bool {
 		n := numberOf(k)
 		if more = n < before && len(numbers) == MaxSweep; n < before && !more {

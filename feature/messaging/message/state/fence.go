@@ -14,7 +14,7 @@ import (
 // A node checks a message's accounts against its control log, which may lag. A fence makes the message log refuse
 // messages that were checked before a JID was released. It is set before the previous holder's last messages are moved
 // or purged, and before the next holder's first one (docs/adr/0018-reused-jids.md).
-var fences = fsm.NewTable("message.fences", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // user.ReleaseKey → Fence
+var fences = fsm.NewTable[[]byte, []byte]("message.fences", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // user.ReleaseKey → Fence
 
 // barrierKey holds the highest index of any fence, from cluster version 7. A message that was checked later needs no lookup.
 var barrierKey = []byte("barrier")

@@ -20,8 +20,8 @@ const (
 
 // Unlike an origin-id, a key outlives its message and detects a retry with other content.
 var (
-	keyTable = fsm.NewTable("message.keys", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(keysSince)      // key → Idempotency
-	keyOrder = fsm.NewTable("message.key-order", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(keysSince) // time, key → empty
+	keyTable = fsm.NewTable[[]byte, []byte]("message.keys", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(keysSince)      // key → Idempotency
+	keyOrder = fsm.NewTable[[]byte, []byte]("message.key-order", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(keysSince) // time, key → empty
 )
 
 // Idempotency identifies the request of an API client. It is stored by the entry that stores the message.

@@ -18,10 +18,10 @@ import (
 //
 // Each archive has messages of its own, with the ids that they had there: clients that know one go on behind it.
 var (
-	PastMessages = fsm.NewTable("message.past", fsm.Naming(fsm.WithMessage, fsm.Exported))       // owner, place → PastRow
-	pastWith     = fsm.NewTable("message.past-with", fsm.Naming(fsm.WithMessage, fsm.Internal))  // owner, other, place → empty
-	pastIDs      = fsm.NewTable("message.past-ids", fsm.Naming(fsm.WithMessage, fsm.Internal))   // owner, id → place
-	pastTimes    = fsm.NewTable("message.past-times", fsm.Naming(fsm.WithMessage, fsm.Internal)) // place → owner
+	PastMessages = fsm.NewTable[[]byte, []byte]("message.past", fsm.Naming(fsm.WithMessage, fsm.Exported))       // owner, place → PastRow
+	pastWith     = fsm.NewTable[[]byte, []byte]("message.past-with", fsm.Naming(fsm.WithMessage, fsm.Internal))  // owner, other, place → empty
+	pastIDs      = fsm.NewTable[[]byte, []byte]("message.past-ids", fsm.Naming(fsm.WithMessage, fsm.Internal))   // owner, id → place
+	pastTimes    = fsm.NewTable[[]byte, []byte]("message.past-times", fsm.Naming(fsm.WithMessage, fsm.Internal)) // place → owner
 )
 
 // MaxPastID is how long the id of another server may be, in bytes.
@@ -31,7 +31,7 @@ const MaxPastID = 256
 func PastModule() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/messaging/message/state",
-		Tables:   []*fsm.Table{PastMessages, pastWith, pastIDs, pastTimes, imports},
+		Tables:   []fsm.AnyTable{PastMessages, pastWith, pastIDs, pastTimes, imports},
 		Handlers: map[log.Kind]fsm.Handler{log.PastPut: fsm.Handle(putPast), log.PastRemove: fsm.Handle(removePast)},
 	}
 }

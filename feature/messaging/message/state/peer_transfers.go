@@ -17,10 +17,10 @@ const peersSince = 5
 
 // transfers lists the messages received from peer clusters. A row outlives its message, which is deleted on delivery
 // if no archive keeps it, because the peer retransmits until it gets an acknowledgement.
-var transfers = fsm.NewTable("message.transfers", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peersSince) // time at the peer, ID → recipientKey (from cluster version 8), number
+var transfers = fsm.NewTable[[]byte, []byte]("message.transfers", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peersSince) // time at the peer, ID → recipientKey (from cluster version 8), number
 
 // transfersTo indexes transfers by recipient, so that they can follow an account to another cluster.
-var transfersTo = fsm.NewTable("message.transfers-to", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(log.MovedTransfers) // recipientKey, key of transfers → nothing
+var transfersTo = fsm.NewTable[[]byte, []byte]("message.transfers-to", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(log.MovedTransfers) // recipientKey, key of transfers → nothing
 
 const (
 	transferRetention = 7 * 24 * time.Hour // well above the default queue deadline of the sending cluster

@@ -18,7 +18,7 @@ import (
 // Numbers, times and archive IDs stay the same.
 
 var (
-	renames    = fsm.NewTable("message.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceRename) // one RenameRow
+	renames    = fsm.NewTable[[]byte, []byte]("message.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceRename) // one RenameRow
 	renamesKey = []byte("last")
 )
 
@@ -61,7 +61,7 @@ func Rewritten(r fsm.Reader) uint64 {
 // Correspondents returns the JIDs with which an owner has archived messages. It costs one lookup for each.
 func Correspondents(r fsm.Reader, owner string) (all []string) {
 	prefix := fsm.Prefix(owner)
-	for _, t := range []*fsm.Table{withTable, pastWith} {
+	for _, t := range []fsm.AnyTable{withTable, pastWith} {
 		for from := prefix; from != nil; {
 			start := from
 			from = nil
@@ -77,7 +77,7 @@ func Correspondents(r fsm.Reader, owner string) (all []string) {
 
 // HasWith reports whether an owner has archived messages with a JID.
 func HasWith(r fsm.Reader, owner, other string) (has bool) {
-	for _, t := range []*fsm.Table{withTable, pastWith} {
+	for _, t := range []fsm.AnyTable{withTable, pastWith} {
 		r.Scan(t, fsm.Prefix(owner, other), nil, func(_, _ []byte) bool { has = true; return false })
 	}
 	return has

@@ -23,7 +23,7 @@ const ImportedIndexDir = "search/imported"
 // imports maps a group of owners, and anyOwner, to the number of the last entry that gave an imported message a place.
 // A group is two bytes of a hash, so that the table is bounded and names no user.
 var (
-	imports  = fsm.NewTable("message.imports", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
+	imports  = fsm.NewTable[[]byte, []byte]("message.imports", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
 	anyOwner = []byte("any")
 )
 
@@ -104,7 +104,7 @@ func ImportedStanzas(r fsm.Reader, owner string, from gramindex.Key) iter.Seq2[g
 	}
 }
 
-func fieldOf(t *fsm.Table, row []byte, number int) (value []byte) {
+func fieldOf(t fsm.AnyTable, row []byte, number int) (value []byte) {
 	fsm.EachField(t, row, func(f fsm.Field) {
 		if int(f.Number) == number {
 			value = row[f.Start:f.End]

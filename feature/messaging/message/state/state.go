@@ -43,22 +43,22 @@ const TablePrefix = "message."
 
 // Tables of this module.
 var (
-	Messages   = fsm.NewTable("message.messages", fsm.Naming(fsm.WithMessage, fsm.Exported))             // number → MessageRow
-	archives   = fsm.NewTable("message.archives", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched() // owner, number → direction, mark
-	withTable  = fsm.NewTable("message.with", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched()     // owner, other, number → mark
-	origins    = fsm.NewTable("message.origins", fsm.Naming(fsm.WithMessage, fsm.Internal))              // hash of sender and Origin → number
-	inputs     = fsm.NewTable("message.inputs", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched()   // session → progress
-	Sessions   = fsm.NewTable("message.sessions", fsm.Naming(fsm.AfterPeriod, fsm.Credential))           // session → Session
-	endedTable = fsm.NewTable("message.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal))                // number of the entry, place in it → session
-	refusals   = fsm.NewTable("message.refusals", fsm.Naming(fsm.AfterPeriod, fsm.Internal))             // session → Refusals
-	Queues     = fsm.NewTable("message.inboxes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))            // owner → QueueRow
+	Messages   = fsm.NewTable[[]byte, []byte]("message.messages", fsm.Naming(fsm.WithMessage, fsm.Exported))             // number → MessageRow
+	archives   = fsm.NewTable[[]byte, []byte]("message.archives", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched() // owner, number → direction, mark
+	withTable  = fsm.NewTable[[]byte, []byte]("message.with", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched()     // owner, other, number → mark
+	origins    = fsm.NewTable[[]byte, []byte]("message.origins", fsm.Naming(fsm.WithMessage, fsm.Internal))              // hash of sender and Origin → number
+	inputs     = fsm.NewTable[[]byte, []byte]("message.inputs", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched()   // session → progress
+	Sessions   = fsm.NewTable[[]byte, []byte]("message.sessions", fsm.Naming(fsm.AfterPeriod, fsm.Credential))           // session → Session
+	endedTable = fsm.NewTable[[]byte, []byte]("message.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal))                // number of the entry, place in it → session
+	refusals   = fsm.NewTable[[]byte, []byte]("message.refusals", fsm.Naming(fsm.AfterPeriod, fsm.Internal))             // session → Refusals
+	Queues     = fsm.NewTable[[]byte, []byte]("message.inboxes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))            // owner → QueueRow
 )
 
 // Module returns the message log's module.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/messaging/message/state",
-		Tables: []*fsm.Table{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Queues, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten, transfersTo, ErasedLinks},
+		Tables: []fsm.AnyTable{Messages, archives, withTable, origins, inputs, Sessions, endedTable, refusals, Queues, renames, boundary, edits, endedHolds, fences, transfers, keyTable, keyOrder, forgotten, transfersTo, ErasedLinks},
 		Handlers: map[log.Kind]fsm.Handler{log.MessagePut: fsm.Handle(put), log.MessageAck: fsm.Handle(taken), log.SessionDelete: fsm.Handle(forget),
 			log.MessageTrim: fsm.Handle(trim), log.MessageEndHold: fsm.Handle(endHold), log.MessagePurge: fsm.Handle(purge), log.MessageRename: fsm.Handle(rename), log.MessageMove: fsm.Handle(move),
 			log.SessionPut: fsm.Handle(putSession), log.SessionClaim: claim, log.MessageFence: fsm.Handle(applyFence),

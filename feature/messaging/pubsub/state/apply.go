@@ -234,7 +234,7 @@ func (s *shelf) announce(items ...string) {
 }
 
 // clear deletes rows; from may be nil, and which for all of them.
-func (s *shelf) clear(t *fsm.Table, prefix, from []byte, which func(key []byte) bool) {
+func (s *shelf) clear(t fsm.AnyTable, prefix, from []byte, which func(key []byte) bool) {
 	var all [][]byte
 	s.tx.Scan(t, prefix, from, func(k, _ []byte) bool {
 		if which == nil || which(k) {
@@ -468,7 +468,7 @@ func deleteNodes(tx *fsm.Tx, name string) error {
 			return true
 		})
 	}
-	for _, t := range []*fsm.Table{Nodes, Items, order, Retracted} {
+	for _, t := range []fsm.AnyTable{Nodes, Items, order, Retracted} {
 		s.clear(t, fsm.Prefix(name), nil, nil)
 	}
 	for _, key := range fsm.Keys(tx, People, fsm.Prefix(name)) {

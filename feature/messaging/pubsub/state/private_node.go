@@ -36,7 +36,7 @@ func (n PrivateNode) PublishEntry(r fsm.Reader, user jid.JID, id string, xml []b
 }
 
 // Table returns the table whose changes Changed decodes.
-func (PrivateNode) Table() *fsm.Table { return Items }
+func (PrivateNode) Table() fsm.AnyTable { return Items }
 
 // Changed returns whose item has changed; false for an item of another node.
 func (n PrivateNode) Changed(ch fsm.Change) (user jid.JID, ok bool) {

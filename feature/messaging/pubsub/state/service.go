@@ -31,10 +31,10 @@ var (
 )
 
 var (
-	served  = fsm.NewTable("pubsub.served", fsm.Impersonal).Since(serviceVersion)                                 // service, node → number of its rows in People
-	owners  = fsm.NewTable("pubsub.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(serviceVersion)      // service, node, JID → nothing
-	created = fsm.NewTable("pubsub.created", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil))).Since(serviceVersion) // creator, service, node → nothing
-	quotas  = fsm.NewTable("pubsub.quotas", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(serviceVersion)    // creator → counters; service, node once the creator is deleted
+	served  = fsm.NewTable[[]byte, []byte]("pubsub.served", fsm.Impersonal).Since(serviceVersion)                              // service, node → number of its rows in People
+	owners  = fsm.NewTable[[]byte, []byte]("pubsub.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(serviceVersion)   // service, node, JID → nothing
+	created = fsm.NewTable[[]byte, []byte]("pubsub.created", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(serviceVersion)   // creator, service, node → nothing
+	quotas  = fsm.NewTable[[]byte, []byte]("pubsub.quotas", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(serviceVersion) // creator → counters; service, node once the creator is deleted
 )
 
 // IsService reports whether the JID that holds a node is a standalone service and not an account.
@@ -94,7 +94,7 @@ func ServiceNodesOf(r fsm.Reader, who jid.JID) (all []ServiceNode) {
 }
 
 // quota returns the row that the node's items count against.
-func (s *shelf) quota() (*fsm.Table, []byte) {
+func (s *shelf) quota() (fsm.AnyTable, []byte) {
 	switch {
 	case !s.service:
 		return accounts, []byte(s.user)

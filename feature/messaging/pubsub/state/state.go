@@ -45,26 +45,26 @@ const (
 
 // Tables of this module.
 var (
-	Nodes     = fsm.NewTable("pubsub.nodes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))     // user, node → configuration
-	Items     = fsm.NewTable("pubsub.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))     // user, node, item → payload
-	order     = fsm.NewTable("pubsub.order", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))     // user, node, number → item
-	Retracted = fsm.NewTable("pubsub.retracted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user, node, log index, item → nothing: others are to be told; no item: all of them
-	People    = fsm.NewTable("pubsub.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))    // user, node, address → affiliation and subscriptions
-	guests    = fsm.NewTable("pubsub.guests", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(nil)))  // address, user, node → nothing
-	accounts  = fsm.NewTable("pubsub.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))  // user → counters
+	Nodes     = fsm.NewTable[[]byte, []byte]("pubsub.nodes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))     // user, node → configuration
+	Items     = fsm.NewTable[[]byte, []byte]("pubsub.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))     // user, node, item → payload
+	order     = fsm.NewTable[[]byte, []byte]("pubsub.order", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))     // user, node, number → item
+	Retracted = fsm.NewTable[[]byte, []byte]("pubsub.retracted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user, node, log index, item → nothing: others are to be told; no item: all of them
+	People    = fsm.NewTable[[]byte, []byte]("pubsub.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))    // user, node, address → affiliation and subscriptions
+	guests    = fsm.NewTable[[]byte, []byte]("pubsub.guests", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))       // address, user, node → nothing
+	accounts  = fsm.NewTable[[]byte, []byte]("pubsub.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))  // user → counters
 )
 
 // Tables that came with cluster version 4.
 var (
-	contributed = fsm.NewTable("pubsub.contributed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // author, user, node, item → bytes: items of others than the user
-	leases      = fsm.NewTable("pubsub.leases", fsm.Naming(fsm.WithAccount, fsm.Internal))        // end, address, user, node, resource → nothing: subscriptions that end by themselves
+	contributed = fsm.NewTable[[]byte, []byte]("pubsub.contributed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // author, user, node, item → bytes: items of others than the user
+	leases      = fsm.NewTable[[]byte, []byte]("pubsub.leases", fsm.Naming(fsm.WithAccount, fsm.Internal))        // end, address, user, node, resource → nothing: subscriptions that end by themselves
 )
 
 // Module returns the module of publish-subscribe.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/messaging/pubsub/state",
-		Tables: []*fsm.Table{Nodes, Items, order, Retracted, People, guests, accounts},
+		Tables: []fsm.AnyTable{Nodes, Items, order, Retracted, People, guests, accounts},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.PubSubPublish: fsm.Handle(publish), log.PubSubRetract: fsm.Handle(retract), log.PubSubConfigure: fsm.Handle(configure),
 			log.PubSubRemove: fsm.Handle(remove), log.PubSubEntity: fsm.Handle(person),
@@ -83,7 +83,7 @@ func Module() fsm.Module {
 func LaterModule() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/messaging/pubsub/state",
-		Tables:   []*fsm.Table{contributed, leases, served, owners, created, quotas},
+		Tables:   []fsm.AnyTable{contributed, leases, served, owners, created, quotas},
 		Handlers: map[log.Kind]fsm.Handler{log.PubSubContribute: fsm.Handle(contribute), log.PubSubSubscribe: fsm.Handle(subscribeWith), log.PubSubLapse: fsm.Handle(lapse)},
 	}
 }

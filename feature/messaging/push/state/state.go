@@ -21,13 +21,13 @@ const (
 )
 
 // Services is the table of services, for watching: user, service, node → Row.
-var Services = fsm.NewTable("push.services", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))
+var Services = fsm.NewTable[[]byte, []byte]("push.services", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))
 
 // Module returns the module of push notifications.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/messaging/push/state",
-		Tables:      []*fsm.Table{Services},
+		Tables:      []fsm.AnyTable{Services},
 		Handlers:    map[log.Kind]fsm.Handler{log.PushSet: fsm.Handle(set)},
 		UserDeleted: forget,
 		UserRevoked: revoked,

@@ -28,7 +28,7 @@ const (
 // DutyJoinsNoRoom explains why a duty can be neither invited nor made a member.
 const DutyJoinsNoRoom = "a duty cannot join a room, so nobody would read it there; add its holder instead"
 
-var conversations = fsm.NewTable("rooms.duty-conversations", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(duties.Since) // room → ConversationRow
+var conversations = fsm.NewTable[[]byte, []byte]("rooms.duty-conversations", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(duties.Since) // room → ConversationRow
 
 var (
 	errDutyDeleted  = fault.Declare("duty.deleted", fault.NotAllowed, "the duty was deleted, so nobody would read this message")

@@ -14,7 +14,7 @@ import (
 
 // Ended lists the rooms whose messages are still to be erased: destroyed persistent rooms, and the conversations of erased
 // askers. Those keep their rows while a legal hold covers them.
-var Ended = fsm.NewTable("rooms.ended", fsm.Naming(fsm.WithMessage, fsm.Internal)).Since(log.OwnedContent) // room → log index
+var Ended = fsm.NewTable[[]byte, []byte]("rooms.ended", fsm.Naming(fsm.WithMessage, fsm.Internal)).Since(log.OwnedContent) // room → log index
 
 // EndedAt returns the log index at which a room was listed in Ended; 0 if it is not.
 func EndedAt(r fsm.Reader, room jid.JID) uint64 {

@@ -22,8 +22,8 @@ const ByGroup = "@group"
 
 // Tables of the user groups of rooms.
 var (
-	MemberGroups = fsm.NewTable("rooms.groups", fsm.Impersonal).Since(groups.Since)      // room, group ID → see groupRow
-	byGroup      = fsm.NewTable("rooms.group-rooms", fsm.Impersonal).Since(groups.Since) // group ID, room → empty
+	MemberGroups = fsm.NewTable[[]byte, []byte]("rooms.groups", fsm.Impersonal).Since(groups.Since)      // room, group ID → see groupRow
+	byGroup      = fsm.NewTable[[]byte, []byte]("rooms.group-rooms", fsm.Impersonal).Since(groups.Since) // group ID, room → empty
 )
 
 func setGroups(tx *fsm.Tx, body *roomspb.Set) {
@@ -77,7 +77,7 @@ func removeGroup(tx *fsm.Tx, room, id string) {
 	tx.Delete(byGroup, fsm.Key(id, room))
 }
 
-func secondParts(r fsm.Reader, t *fsm.Table, first string) (all []string) {
+func secondParts(r fsm.Reader, t fsm.AnyTable, first string) (all []string) {
 	for _, key := range fsm.Keys(r, t, fsm.Prefix(first)) {
 		all = append(all, string(key[len(first)+1:]))
 	}

@@ -44,11 +44,11 @@ const PinsSince = 6
 
 // Tables of this module.
 var (
-	Rooms        = fsm.NewTable("rooms.rooms", fsm.Naming(fsm.WithAccount, fsm.Confidential))                           // room → RoomRow
-	Affiliations = fsm.NewTable("rooms.affiliations", fsm.ByKey(2, fsm.WithAccount, fsm.Shown(&roomspb.Affiliation{}))) // room, bare address or domain → Affiliation
-	byUser       = fsm.NewTable("rooms.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))                             // bare address or domain, room → empty
-	nicks        = fsm.NewTable("rooms.nicks", fsm.Naming(fsm.WithAccount, fsm.Internal))                               // room, nickname → bare address that it is reserved for
-	counts       = fsm.NewTable("rooms.counts", fsm.Impersonal)                                                         // "persistent" → number of them
+	Rooms        = fsm.NewTable[[]byte, []byte]("rooms.rooms", fsm.Naming(fsm.WithAccount, fsm.Confidential))                 // room → RoomRow
+	Affiliations = fsm.NewTable[[]byte, *roomspb.Affiliation]("rooms.affiliations", fsm.ByKey(2, fsm.WithAccount, fsm.Shown)) // room, bare address or domain → Affiliation
+	byUser       = fsm.NewTable[[]byte, []byte]("rooms.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))                   // bare address or domain, room → empty
+	nicks        = fsm.NewTable[[]byte, []byte]("rooms.nicks", fsm.Naming(fsm.WithAccount, fsm.Internal))                     // room, nickname → bare address that it is reserved for
+	counts       = fsm.NewTable[[]byte, []byte]("rooms.counts", fsm.Impersonal)                                               // "persistent" → number of them
 )
 
 const persistentCount = "persistent"
@@ -57,7 +57,7 @@ const persistentCount = "persistent"
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:           "feature/messaging/rooms/state",
-		Tables:         []*fsm.Table{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup, groupChats.users, groupChats.keys, inviters.users, inviters.keys, conversations, Ended},
+		Tables:         []fsm.AnyTable{Rooms, Affiliations, byUser, nicks, counts, hatWearers.Table, MemberGroups, byGroup, groupChats.users, groupChats.keys, inviters.users, inviters.keys, conversations, Ended},
 		Handlers:       map[log.Kind]fsm.Handler{log.RoomSet: fsm.Handle(set), log.RoomDestroy: fsm.Handle(destroy), log.DutyAsk: fsm.Handle(ask), log.DutyDone: fsm.Handle(done)},
 		UserDeleting:   eraseUser,
 		UserDeleted:    deleteUser,
@@ -69,7 +69,7 @@ func Module() fsm.Module {
 		RightsShelved:  shelveUser,
 		Redate:         redate,
 		Revoked:        laterRemoval,
-		RevokedBy:      []*fsm.Table{groups.Members},
+		RevokedBy:      []fsm.AnyTable{groups.Members},
 		ContactDeleted: fsm.AsForUsers(deletePeerUser),
 	}
 }

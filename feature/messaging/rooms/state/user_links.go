@@ -4,13 +4,13 @@ import "muster/fsm"
 
 // userLinks associates keys with one user each. The links follow the user's renames and end with the account.
 type userLinks struct {
-	users *fsm.Table // key → bare JID; empty once that user is deleted
-	keys  *fsm.Table // bare JID, key → empty
+	users fsm.AnyTable // key → bare JID; empty once that user is deleted
+	keys  fsm.AnyTable // bare JID, key → empty
 }
 
 func newUserLinks(name string) userLinks {
-	links := fsm.NewTable(name, fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(GroupChatsSince)
-	return userLinks{links, fsm.NewTable(name+"-by-user", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(GroupChatsSince)}
+	links := fsm.NewTable[[]byte, []byte](name, fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(GroupChatsSince)
+	return userLinks{links, fsm.NewTable[[]byte, []byte](name+"-by-user", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(GroupChatsSince)}
 }
 
 func (l userLinks) get(r fsm.Reader, key []byte) (user string, ok bool) {

@@ -24,8 +24,8 @@ const Since log.ClusterVersion = 7
 const maxRow = 16 << 10 // bytes: a setting's value and some short fields
 
 var (
-	attachments = fsm.NewTable("backups.attachments", fsm.Impersonal).Since(Since) // node → Attachment
-	progress    = fsm.NewTable("backups.progress", fsm.Impersonal).Since(Since)    // repository ID → Progress
+	attachments = fsm.NewTable[[]byte, []byte]("backups.attachments", fsm.Impersonal).Since(Since) // node → Attachment
+	progress    = fsm.NewTable[[]byte, []byte]("backups.progress", fsm.Impersonal).Since(Since)    // repository ID → Progress
 )
 
 var (
@@ -37,7 +37,7 @@ var (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/operations/backups/state",
-		Tables:   []*fsm.Table{attachments, progress},
+		Tables:   []fsm.AnyTable{attachments, progress},
 		Handlers: map[log.Kind]fsm.Handler{log.BackupAttach: fsm.Handle(attach), log.BackupProgress: fsm.Handle(advance)},
 	}
 }

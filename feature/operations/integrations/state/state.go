@@ -19,13 +19,13 @@ import (
 // maxRecord bounds a record, in bytes: a reason of outside.MaxReason, a host name and some short fields.
 const maxRecord = 2048
 
-var suspensions = fsm.NewTable("integrations.suspensions", fsm.Impersonal).Since(5) // system → Suspension
+var suspensions = fsm.NewTable[[]byte, []byte]("integrations.suspensions", fsm.Impersonal).Since(5) // system → Suspension
 
 // Module returns the module of suspensions.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/operations/integrations/state",
-		Tables:   []*fsm.Table{suspensions},
+		Tables:   []fsm.AnyTable{suspensions},
 		Handlers: map[log.Kind]fsm.Handler{log.IntegrationPause: fsm.Handle(suspend)},
 	}
 }

@@ -25,15 +25,15 @@ const Since = 5
 const MaxItems = 100_000
 
 var (
-	imported = fsm.NewTable("transfer.imported", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // user → RecordRow
-	vacated  = fsm.NewTable("transfer.vacated", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)   // hash of a JID → empty
+	imported = fsm.NewTable[[]byte, []byte]("transfer.imported", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // user → RecordRow
+	vacated  = fsm.NewTable[[]byte, []byte]("transfer.vacated", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)   // hash of a JID → empty
 )
 
 // Module returns the module of import records.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/operations/migration/state",
-		Tables:      []*fsm.Table{imported, vacated},
+		Tables:      []fsm.AnyTable{imported, vacated},
 		Handlers:    map[log.Kind]fsm.Handler{log.ImportRecord: fsm.Handle(record)},
 		UserDeleted: deleteUser,
 		UserRenamed: renameUser,

@@ -23,16 +23,16 @@ const (
 )
 
 var (
-	open    = fsm.NewTable("notify.open", fsm.Naming(fsm.AfterPeriod, fsm.Internal))   // name → Open
-	events  = fsm.NewTable("notify.events", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // number → Event
-	cursors = fsm.NewTable("notify.cursors", fsm.Impersonal)                           // channel → Cursor
+	open    = fsm.NewTable[[]byte, []byte]("notify.open", fsm.Naming(fsm.AfterPeriod, fsm.Internal))   // name → Open
+	events  = fsm.NewTable[[]byte, []byte]("notify.events", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // number → Event
+	cursors = fsm.NewTable[[]byte, []byte]("notify.cursors", fsm.Impersonal)                           // channel → Cursor
 )
 
 // Module returns the module of notifications.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:     "feature/operations/notify/state",
-		Tables:   []*fsm.Table{open, events, cursors},
+		Tables:   []fsm.AnyTable{open, events, cursors},
 		Handlers: map[log.Kind]fsm.Handler{log.NotifyEvent: fsm.Handle(note), log.NotifySent: fsm.Handle(told)},
 	}
 }

@@ -17,10 +17,10 @@ import (
 
 // The journal lists renames and deletions. A row's position is its time in Unix nanoseconds, so that positions keep rising after a restore from backup.
 var (
-	JournalTable = fsm.NewTable("move.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)           // position → Rename
-	successors   = fsm.NewTable("move.successors", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)        // old JID → position of its latest rename
-	releases     = fsm.NewTable("move.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover)     // old JID → position of its latest rename or deletion
-	acquisitions = fsm.NewTable("move.acquisitions", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // new JID → position of the latest rename to it
+	JournalTable = fsm.NewTable[[]byte, []byte]("move.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)           // position → Rename
+	successors   = fsm.NewTable[[]byte, []byte]("move.successors", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)        // old JID → position of its latest rename
+	releases     = fsm.NewTable[[]byte, []byte]("move.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover)     // old JID → position of its latest rename or deletion
+	acquisitions = fsm.NewTable[[]byte, []byte]("move.acquisitions", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // new JID → position of the latest rename to it
 )
 
 // maxSuccessors is how many consecutive renames of one user Successors follows.
@@ -62,7 +62,7 @@ func AcquisitionPosition(r fsm.Reader, peerID, name string) uint64 {
 	return positionIn(r, acquisitions, peerID, name)
 }
 
-func positionIn(r fsm.Reader, index *fsm.Table, peerID, name string) uint64 {
+func positionIn(r fsm.Reader, index fsm.AnyTable, peerID, name string) uint64 {
 	key, ok := r.Get(index, []byte(name))
 	if !ok {
 		return 0
@@ -204,7 +204,7 @@ func expire(tx *fsm.Tx) {
 		if slices.ContainsFunc(row.Peers, func(id string) bool { return peering.Unconfirmed(tx, id, row.From) }) {
 			return false
 		}
-		unindex := func(t *fsm.Table, name string) {
+		unindex := func(t fsm.AnyTable, name string) {
 			if latest, _ := tx.Get(t, []byte(name)); slices.Equal(latest, k) {
 				tx.Delete(t, []byte(name))
 			}

@@ -30,16 +30,16 @@ const (
 
 // Tables of this module.
 var (
-	ActiveTable = fsm.NewTable("move.active", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since)  // user → Move
-	finished    = fsm.NewTable("move.finished", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(peering.Since) // user → the latest finished Move
-	rosters     = fsm.NewTable("move.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since) // user → the roster snapshot that an incoming move applied last
+	ActiveTable = fsm.NewTable[[]byte, []byte]("move.active", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since)  // user → Move
+	finished    = fsm.NewTable[[]byte, []byte]("move.finished", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(peering.Since) // user → the latest finished Move
+	rosters     = fsm.NewTable[[]byte, []byte]("move.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since) // user → the roster snapshot that an incoming move applied last
 )
 
 // Module returns the module of moves and renames.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/peering/move/state",
-		Tables:       []*fsm.Table{ActiveTable, finished, rosters, JournalTable, successors, releases, acquisitions},
+		Tables:       []fsm.AnyTable{ActiveTable, finished, rosters, JournalTable, successors, releases, acquisitions},
 		Handlers:     map[log.Kind]fsm.Handler{log.MoveStart: fsm.Handle(start), log.MoveUpdate: fsm.HandleEntry(update), log.MoveRoster: fsm.Handle(adoptRoster), log.MoveConfirm: fsm.Handle(confirm)},
 		UserDeleting: journalDeletion,
 		UserRenamed:  journalRename,
@@ -113,14 +113,14 @@ func EachActive(r fsm.Reader, fn func(*Move)) { each(r, ActiveTable, fn) }
 // EachFinished calls fn for the finished moves, in order of JID.
 func EachFinished(r fsm.Reader, fn func(*Move)) { each(r, finished, fn) }
 
-func get(r fsm.Reader, t *fsm.Table, name string) *Move {
+func get(r fsm.Reader, t fsm.AnyTable, name string) *Move {
 	if m := new(Move); fsm.Load(r, t, []byte(name), m) {
 		return m
 	}
 	return nil
 }
 
-func each(r fsm.Reader, t *fsm.Table, fn func(*Move)) {
+func each(r fsm.Reader, t fsm.AnyTable, fn func(*Move)) {
 	for _, m := range fsm.Rows[Move](r, t, nil) {
 		fn(m)
 	}

@@ -20,7 +20,7 @@ import (
 const MaxMailbox = 320
 
 // Table has what is kept of users; who has nothing unusual is not in it.
-var Table = fsm.NewTable("calendar.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
+var Table = fsm.NewTable[[]byte, []byte]("calendar.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
 
 // Person is what is kept of a user.
 type Person struct {
@@ -32,7 +32,7 @@ type Person struct {
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/presence/calendar/state",
-		Tables:      []*fsm.Table{Table},
+		Tables:      []fsm.AnyTable{Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.CalendarUser: fsm.Handle(set)},
 		UserDeleted: forget,
 		UserRenamed: fsm.MoveRows(Table),

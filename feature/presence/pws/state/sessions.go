@@ -89,7 +89,7 @@ func endSession(tx *fsm.Tx, application, user string) {
 		deletePrefix(tx, SubscriptionTable, fsm.Prefix(user, application))
 		return
 	}
-	for _, t := range []*fsm.Table{SessionTable, SubscriptionTable} {
+	for _, t := range []fsm.AnyTable{SessionTable, SubscriptionTable} {
 		for _, key := range fsm.Keys(tx, t, nil) {
 			if fsm.SplitKey(key)[1] == application {
 				tx.Delete(t, key)
@@ -108,7 +108,7 @@ func endUser(tx *fsm.Tx, name string) {
 	deletePrefix(tx, SubscriptionTable, fsm.Prefix(name))
 }
 
-func deletePrefix(tx *fsm.Tx, t *fsm.Table, prefix []byte) {
+func deletePrefix(tx *fsm.Tx, t fsm.AnyTable, prefix []byte) {
 	for _, key := range fsm.Keys(tx, t, prefix) {
 		tx.Delete(t, key)
 	}

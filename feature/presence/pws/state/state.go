@@ -28,10 +28,10 @@ const (
 
 // Tables of this module.
 var (
-	applications      = fsm.NewTable("pws.applications", fsm.Impersonal).Since(Since)                                 // name → Application
-	SessionTable      = fsm.NewTable("pws.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)      // user or "", application → Session
-	EndpointTable     = fsm.NewTable("pws.endpoints", fsm.Impersonal).Since(Since)                                    // ID → Endpoint
-	SubscriptionTable = fsm.NewTable("pws.subscriptions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since) // user, application, ID → Subscription
+	applications      = fsm.NewTable[[]byte, []byte]("pws.applications", fsm.Impersonal).Since(Since)                                 // name → Application
+	SessionTable      = fsm.NewTable[[]byte, []byte]("pws.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)      // user or "", application → Session
+	EndpointTable     = fsm.NewTable[[]byte, []byte]("pws.endpoints", fsm.Impersonal).Since(Since)                                    // ID → Endpoint
+	SubscriptionTable = fsm.NewTable[[]byte, []byte]("pws.subscriptions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since) // user, application, ID → Subscription
 )
 
 // The rows; pws.proto describes them.
@@ -46,7 +46,7 @@ type (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/presence/pws/state",
-		Tables: []*fsm.Table{applications, SessionTable, EndpointTable, SubscriptionTable},
+		Tables: []fsm.AnyTable{applications, SessionTable, EndpointTable, SubscriptionTable},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.PWSApplication: fsm.Handle(setApplication), log.PWSLogin: fsm.Handle(login), log.PWSLogout: fsm.Handle(logout),
 			log.PWSEndpoint: fsm.Handle(setEndpoint), log.PWSSubscription: fsm.Handle(setSubscription), log.PWSExpire: expire,

@@ -18,8 +18,8 @@ const (
 )
 
 var (
-	kept     = fsm.NewTable("reports.kept", fsm.Naming(fsm.AfterPeriod, fsm.Confidential))     // id → Kept
-	contents = fsm.NewTable("reports.contents", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // id → packed report
+	kept     = fsm.NewTable[[]byte, []byte]("reports.kept", fsm.Naming(fsm.AfterPeriod, fsm.Confidential))     // id → Kept
+	contents = fsm.NewTable[[]byte, []byte]("reports.contents", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // id → packed report
 )
 
 // Kept is a stored report without its content.

@@ -25,13 +25,13 @@ const (
 	maxID       = 200  // bytes of a reason, and of a message's id
 )
 
-var reports = fsm.NewTable("reports.reports", fsm.ByKey(1, fsm.WithAccount, fsm.Shown(&reportspb.Row{}))) // reporter, reported → Row
+var reports = fsm.NewTable[[]byte, *reportspb.Row]("reports.reports", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)) // reporter, reported → Row
 
 // Module returns the module of reports.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/records/reports/state",
-		Tables:      []*fsm.Table{reports, kept, contents, mentions.Table},
+		Tables:      []fsm.AnyTable{reports, kept, contents, mentions.Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.ReportPut: fsm.Handle(put), log.ReportSave: fsm.Handle(keep), log.ReportDrop: fsm.Handle(drop)},
 		UserDeleted: forget,
 		UserRenamed: renameUser,

@@ -18,15 +18,15 @@ const maxNumber = 32
 
 // The tables, keyed by user and line.
 var (
-	Forwarding   = fsm.NewTable("callcontrol.forwarding", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5) // → destination number
-	DoNotDisturb = fsm.NewTable("callcontrol.dnd", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5)        // → "on"
+	Forwarding   = fsm.NewTable[[]byte, []byte]("callcontrol.forwarding", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5) // → destination number
+	DoNotDisturb = fsm.NewTable[[]byte, []byte]("callcontrol.dnd", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5)        // → "on"
 )
 
 // Module returns the module of call control.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:        "feature/telephony/callcontrol/state",
-		Tables:      []*fsm.Table{Forwarding, DoNotDisturb},
+		Tables:      []fsm.AnyTable{Forwarding, DoNotDisturb},
 		Handlers:    map[log.Kind]fsm.Handler{log.CallForwarding: fsm.Handle(setForwarding), log.CallDoNotDisturb: fsm.Handle(setDoNotDisturb)},
 		UserDeleted: deleteUser,
 		UserRenamed: fsm.MoveRows(Forwarding, DoNotDisturb),
@@ -69,7 +69,7 @@ func setDoNotDisturb(tx *fsm.Tx, body *callcontrolpb.SetDoNotDisturb) error {
 	return set(tx, DoNotDisturb, body.User, body.Line, value)
 }
 
-func set(tx *fsm.Tx, t *fsm.Table, name, line, value string) error {
+func set(tx *fsm.Tx, t fsm.AnyTable, name, line, value string) error {
 	switch {
 	case !user.Exists(tx, name):
 		return fault.New(fault.NotFound, "callcontrol.set", name, "user "+name+" does not exist")
@@ -84,7 +84,7 @@ func set(tx *fsm.Tx, t *fsm.Table, name, line, value string) error {
 }
 
 func deleteUser(tx *fsm.Tx, name string) error {
-	for _, t := range []*fsm.Table{Forwarding, DoNotDisturb} {
+	for _, t := range []fsm.AnyTable{Forwarding, DoNotDisturb} {
 		for _, key := range fsm.Keys(tx, t, fsm.Prefix(name)) {
 			tx.Delete(t, key)
 		}

@@ -38,14 +38,14 @@ type (
 
 // The tables.
 var (
-	Calls  = fsm.NewTable("calls.calls", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)   // both bare JIDs in sorted order, session ID → Call
-	byUser = fsm.NewTable("calls.by-user", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID or quota, key in Calls → empty
-	Ended  = fsm.NewTable("calls.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)   // number → Call that is not recorded yet
+	Calls  = fsm.NewTable[[]byte, []byte]("calls.calls", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)   // both bare JIDs in sorted order, session ID → Call
+	byUser = fsm.NewTable[[]byte, []byte]("calls.by-user", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID or quota, key in Calls → empty
+	Ended  = fsm.NewTable[[]byte, []byte]("calls.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)   // number → Call that is not recorded yet
 )
 
 // Module returns the module of the message log.
 func Module() fsm.Module {
-	return fsm.Module{Name: "feature/telephony/calls/state", Tables: []*fsm.Table{Calls, byUser, Ended}, Handlers: map[log.Kind]fsm.Handler{log.CallEvent: apply}}
+	return fsm.Module{Name: "feature/telephony/calls/state", Tables: []fsm.AnyTable{Calls, byUser, Ended}, Handlers: map[log.Kind]fsm.Handler{log.CallEvent: apply}}
 }
 
 // Entry applies an event. An offer with a reason has already failed. Faults: BadRequest, and TooLarge beyond MaxCalls.
@@ -106,7 +106,7 @@ func OpenOf(r fsm.Reader, bare string) (all []*Call) {
 func Used(r fsm.Reader, quota string) int { return len(fsm.Keys(r, byUser, fsm.Prefix(quota))) }
 
 // All returns the rows of Calls or Ended.
-func All(r fsm.Reader, t *fsm.Table) (all []*Call) {
+func All(r fsm.Reader, t fsm.AnyTable) (all []*Call) {
 	for _, c := range fsm.Rows[Call](r, t, nil) {
 		all = append(all, c)
 	}
