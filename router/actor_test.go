@@ -492,25 +492,27 @@ func TestActorValues(t *testing.T) {
 }
 
 func TestRegistryDescribes(t *testing.T) {
-	g := newRegistry(nil)
+	r := new(Router)
+	r.reg = newRegistry(r)
+	g := r.reg
 	g.Advertise(Domain, "urn:b", "urn:a", "urn:b")
 	g.Advertise(Account, "urn:c")
-	g.Identity(Domain, "server", "im", "Muster")
-	g.Identity(Domain, "server", "im", "Muster")
-	g.Identity(Domain, "pubsub", "pep", "")
-	g.DiscoForm(Domain, func() []byte { return []byte("<x/>") })
-	g.DiscoForm(Domain, func() []byte { return nil })
-	g.DiscoItem(Domain, func(*Ctx) []Item { return []Item{{JID: jid.JID{Domain: "x"}}} })
-	d := g.Disco(Domain)
+	g.Describe(Domain, Description{Identity: Identity{Category: "server", Type: "im", Name: "Muster"}})
+	g.Describe(Domain, Description{Identity: Identity{Category: "server", Type: "im", Name: "Muster"}})
+	g.Describe(Domain, Description{Identity: Identity{Category: "pubsub", Type: "pep"}})
+	g.Describe(Domain, Description{Form: func() []byte { return []byte("<x/>") }})
+	g.Describe(Domain, Description{Form: func() []byte { return nil }})
+	g.Describe(Domain, Description{Items: func(*Ctx) []Item { return []Item{{JID: jid.JID{Domain: "x"}}} }})
+	d := r.Disco(Domain)
 	if strings.Join(d.Features, ",") != "urn:a,urn:b" || len(d.Identities) != 2 || d.Identities[0].Category != "pubsub" || len(d.Forms) != 1 || len(d.Items) != 1 {
 		t.Errorf("domain %+v", d)
 	}
-	if d := g.Disco(Account); strings.Join(d.Features, ",") != "urn:c" {
+	if d := r.Disco(Account); strings.Join(d.Features, ",") != "urn:c" {
 		t.Errorf("account %+v", d)
 	}
-	g.StreamFeature([]byte("<a/>"))
-	g.StreamFeature([]byte("<b/>"))
-	if s := string(g.streamFeatures()); s != "<a/><b/>" {
+	g.StreamFeature(func() []byte { return []byte("<a/>") })
+	g.StreamFeature(func() []byte { return []byte("<b/>") })
+	if s := string(r.StreamFeatures()); s != "<a/><b/>" {
 		t.Errorf("stream features %s", s)
 	}
 	defer func() {

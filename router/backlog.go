@@ -61,9 +61,9 @@ func (at *Attached) PassedEarly(number uint64) bool {
 
 // ready sends the offline messages to a session that has just become available with non-negative priority.
 func (a *Actor) ready(at *Attached) {
-	if a.r.reg.messageStore != nil {
+	if a.r.reg.Parts.MessageStore != nil {
 		a.BeginCopies(at)
-		a.r.reg.messageStore.Ready(&at.ctx)
+		a.r.reg.Parts.MessageStore.Ready(&at.ctx)
 		a.offerAddressed()
 	}
 }
@@ -93,7 +93,7 @@ func (a *Actor) RecordEarly(at *Attached, number uint64) (due bool) {
 	}
 
 	if len(at.deliveredEarly)%pruneEarlyEvery == pruneEarlyEvery-1 {
-		queue := a.r.reg.messageStore.Queue(a.user)
+		queue := a.r.reg.Parts.MessageStore.Queue(a.user)
 		maps.DeleteFunc(at.deliveredEarly, func(n uint64, _ bool) bool {
 			_, queued := slices.BinarySearch(queue, n)
 			return !queued && n <= at.followed // a later one could come again from the archive
@@ -152,8 +152,8 @@ func (a *Actor) rerouteAll(resource string) {
 }
 
 func (a *Actor) reroute(resource string, number uint64) {
-	if a.r.reg.messageStore != nil && a.presence() == stateReady {
-		a.r.reg.messageStore.Reroute(&a.self, resource, number)
+	if a.r.reg.Parts.MessageStore != nil && a.presence() == stateReady {
+		a.r.reg.Parts.MessageStore.Reroute(&a.self, resource, number)
 	}
 }
 
@@ -181,8 +181,8 @@ func (a *Actor) offerMissed() {
 
 // catchUp sends a session the persisted messages that it has missed: those numbered higher than Attached.Offered.
 func (a *Actor) catchUp(at *Attached) {
-	if a.r.reg.messageStore != nil && at.eligible() {
-		a.r.reg.messageStore.Missed(&at.ctx)
+	if a.r.reg.Parts.MessageStore != nil && at.eligible() {
+		a.r.reg.Parts.MessageStore.Missed(&at.ctx)
 	}
 	a.offerAddressed()
 }
@@ -190,8 +190,8 @@ func (a *Actor) catchUp(at *Attached) {
 // offerAddressed catches up the sessions that are not eligible. It covers all of them, because a message to one can
 // wait for its sender's earlier message until another session has that.
 func (a *Actor) offerAddressed() {
-	if a.r.reg.messageStore != nil && slices.ContainsFunc(a.sessions, func(at *Attached) bool { return !at.eligible() }) {
-		a.r.reg.messageStore.Addressed(&a.self)
+	if a.r.reg.Parts.MessageStore != nil && slices.ContainsFunc(a.sessions, func(at *Attached) bool { return !at.eligible() }) {
+		a.r.reg.Parts.MessageStore.Addressed(&a.self)
 	}
 }
 

@@ -18,7 +18,7 @@ type refusing struct {
 }
 
 func (f refusing) Setup(g *Registry) error {
-	g.SetRecorder(f)
+	g.Parts.Recorder = f
 	g.Pipeline.Take.Add(func(c *Ctx, p *stanza.Packet) bool {
 		c.Reply(p.ErrorReply(stanza.NewError(stanza.ResourceConstraint, "")))
 		return true

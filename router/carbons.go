@@ -25,46 +25,34 @@ type Copier interface {
 	Since(at *Attached) (number uint64, known bool)
 }
 
-// SetCopier registers the feature that makes carbon copies.
-func (g *Registry) SetCopier(c Copier) { g.copier = c }
-
-// NumberCopies registers a function that tells which message a carbon copy (XEP-0280) was made from. fn is called for
-// stanzas that come from the user's own bare JID. It runs on the client's node and must not block.
-//
-// The first result is the original's number in the message log, or 0 if the stanza is not a copy of a persisted
-// message. The second is true if the user sent the original rather than received it.
-func (g *Registry) NumberCopies(fn func(p *stanza.Packet) (n uint64, sent bool)) {
-	g.router.sessions.CopyNumber = fn
-}
-
 // WantsCopies reports whether a session has enabled carbon copies.
 func (a *Actor) WantsCopies(at *Attached) bool {
-	return a.r.reg.copier != nil && a.r.reg.copier.Wants(at)
+	return a.r.reg.Parts.Copier != nil && a.r.reg.Parts.Copier.Wants(at)
 }
 
 // WouldCopy reports whether a session gets the copy of a message that another of the user's resources receives.
 func (a *Actor) WouldCopy(at *Attached, p *stanza.Packet) bool {
-	return p.From != at.JID && a.WantsCopies(at) && a.r.reg.copier.Copies(p, false)
+	return p.From != at.JID && a.WantsCopies(at) && a.r.reg.Parts.Copier.Copies(p, false)
 }
 
 // BeginCopies says that a session may lack the copies of the messages that are stored so far.
 func (a *Actor) BeginCopies(at *Attached) {
 	if a.WantsCopies(at) && a.r.messages != nil {
-		a.r.reg.copier.Begin(&a.self, at, a.r.lastStored())
+		a.r.reg.Parts.Copier.Begin(&a.self, at, a.r.lastStored())
 	}
 }
 
 // Copy gives a session the carbon copy of a persisted message, if it wants one and lacks the message. stored is the
 // message's time, or zero if it has just been stored.
 func (a *Actor) Copy(at *Attached, p *stanza.Packet, sent bool, stored time.Time) {
-	if !a.WantsCopies(at) || at.JID == p.From || !a.r.reg.copier.Copies(p, sent) || at.wasGiven(p.Number) {
+	if !a.WantsCopies(at) || at.JID == p.From || !a.r.reg.Parts.Copier.Copies(p, sent) || at.wasGiven(p.Number) {
 		return
 	}
 	if sent && at.copies != nil && p.Number <= at.copies.Sent {
 		return
 	}
 
-	wrapped := a.r.reg.copier.Wrap(at, p, sent)
+	wrapped := a.r.reg.Parts.Copier.Wrap(at, p, sent)
 	if !a.accepts(at, wrapped) {
 		a.BeginCopies(at)
 		return
@@ -73,7 +61,7 @@ func (a *Actor) Copy(at *Attached, p *stanza.Packet, sent bool, stored time.Time
 		wrapped = wrapped.IfLate(a.user.Domain, stored)
 	}
 
-	if !sent && at.eligible() && at.offered >= p.Number && a.r.reg.messageStore.Archived(a.user, p.Number) {
+	if !sent && at.eligible() && at.offered >= p.Number && a.r.reg.Parts.MessageStore.Archived(a.user, p.Number) {
 		wrapped.Number = p.Number // its acknowledgement then counts as the original's
 	}
 
@@ -98,7 +86,7 @@ func (a *Actor) copiedInOrder(at *Attached, p *stanza.Packet) bool {
 		return false
 	}
 
-	since, known := a.r.reg.copier.Since(at)
+	since, known := a.r.reg.Parts.Copier.Since(at)
 	return known && p.Number > since
 }
 
@@ -115,7 +103,7 @@ func (a *Actor) firstFollowed(at *Attached) uint64 {
 	followed, _ := strconv.ParseUint(at.Attr(BaselineAttr), 16, 64)
 	followed = max(followed, at.offered)
 	if a.WantsCopies(at) {
-		since, _ := a.r.reg.copier.Since(at)
+		since, _ := a.r.reg.Parts.Copier.Since(at)
 		followed = max(followed, since)
 	}
 	if has := at.copies; has != nil {

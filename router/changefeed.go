@@ -86,10 +86,6 @@ func (r *Router) Reload() {
 	}})
 }
 
-// OnReload registers fn to run when the router starts, and after a Raft snapshot has replaced the control log's state.
-// Watch handlers are not called for the changes in either case, so fn must drop any cached state.
-func (g *Registry) OnReload(fn func()) { g.onReload = append(g.onReload, fn) }
-
 // dispatch processes the control log's change feed until the router stops.
 func (r *Router) dispatch() {
 	for {

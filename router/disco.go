@@ -1,8 +1,9 @@
 package router
 
 import (
+	"cmp"
 	"slices"
-	"sort"
+	"strings"
 
 	"muster/internal/jid"
 )
@@ -23,92 +24,126 @@ type Disco struct {
 	Features   []string
 	Forms      [][]byte            // data forms that extend disco#info (XEP-0128), as canonical XML
 	Items      []func(*Ctx) []Item // functions that each return disco#items entries for the requesting user
+	Pager      Pager               // replaces Items; nil if there is none
 }
 
-// conditional is a service discovery feature that is advertised only while its on() function returns true.
-type conditional struct {
-	feature string
-	on      func() bool
-}
-
-// Advertise adds service discovery features to a scope.
-func (g *Registry) Advertise(scope Scope, features ...string) {
-	g.features[scope] = append(g.features[scope], features...)
-}
-
-// AdvertiseWhile adds a service discovery feature that is advertised conditionally. Each query calls on() and lists the
-// feature only if that returns true.
-func (g *Registry) AdvertiseWhile(on func() bool, scope Scope, feature string) {
-	g.conditionalFeatures[scope] = append(g.conditionalFeatures[scope], conditional{feature, on})
-}
-
-// ReviseFeatures registers fn to edit a scope's service discovery features at each query. fn may modify the slice.
-func (g *Registry) ReviseFeatures(scope Scope, fn func(features []string) []string) {
-	g.revise[scope] = append(g.revise[scope], fn)
-}
-
-// Identity adds a service discovery identity to a scope.
-func (g *Registry) Identity(scope Scope, category, typ, name string) {
-	g.identities[scope] = append(g.identities[scope], Identity{category, typ, name})
-}
-
-// DiscoForm adds a data form to disco#info responses (XEP-0128). The given function builds the form for each query. It
-// may return nil to omit the form.
-func (g *Registry) DiscoForm(scope Scope, form func() []byte) {
-	g.forms[scope] = append(g.forms[scope], form)
+// Description is a feature's addition to the service discovery information of a scope. Each field is optional.
+type Description struct {
+	Identity Identity
+	Form     func() []byte                    // builds a data form (XEP-0128) for each query; nil omits it
+	Items    func(c *Ctx) []Item              // runs in the requesting user's actor
+	Pager    Pager                            // for lists that may not fit in one stanza; replaces all Items of the scope
+	Revise   func(features []string) []string // edits the advertised features at each query, and may modify the slice
 }
 
 // Pager returns one page of service discovery items, sorted by JID: at most limit items whose JIDs sort after the given
 // JID.
 type Pager func(c *Ctx, after string, limit int) []Item
 
-// DiscoPager registers a function that lists disco#items one page at a time, for lists that may not fit in one stanza.
-// Other item sources registered for the same Scope are then ignored.
-func (g *Registry) DiscoPager(scope Scope, pager Pager) {
-	if g.pagers == nil {
-		g.pagers = map[Scope]Pager{}
-	}
-	g.pagers[scope] = pager
-}
-
-// PagerOf returns the paginated source of a scope's service discovery items, or nil if there is none.
-func (g *Registry) PagerOf(scope Scope) Pager { return g.pagers[scope] }
-
-// DiscoItem registers a function that adds entries to disco#items responses. The function runs in the requesting user's
-// actor.
-func (g *Registry) DiscoItem(scope Scope, items func(c *Ctx) []Item) {
-	g.items[scope] = append(g.items[scope], items)
+// advertised is a service discovery feature.
+type advertised struct {
+	feature string
+	on      func() bool // nil: always
 }
 
 // Disco returns the current service discovery information of a scope.
-func (g *Registry) Disco(scope Scope) Disco {
-	d := Disco{Identities: slices.Clone(g.identities[scope]), Features: slices.Clone(g.features[scope]), Items: g.items[scope]}
-	for _, c := range g.conditionalFeatures[scope] {
-		if c.on() {
-			d.Features = append(d.Features, c.feature)
+func (r *Router) Disco(scope Scope) (d Disco) {
+	for _, a := range r.reg.features[scope] {
+		if a.on == nil || a.on() {
+			d.Features = append(d.Features, a.feature)
 		}
 	}
-	for _, fn := range g.revise[scope] {
-		d.Features = fn(d.Features)
+	for _, part := range r.reg.descriptions[scope] {
+		d.add(part)
 	}
-	sort.Slice(d.Identities, func(i, j int) bool { return less(d.Identities[i], d.Identities[j]) })
+
+	slices.SortFunc(d.Identities, func(a, b Identity) int {
+		return cmp.Or(cmp.Compare(a.Category, b.Category), cmp.Compare(a.Type, b.Type), cmp.Compare(a.Name, b.Name))
+	})
 	d.Identities = slices.Compact(d.Identities)
-	sort.Strings(d.Features)
+	slices.Sort(d.Features)
 	d.Features = slices.Compact(d.Features)
-	for _, f := range g.forms[scope] {
-		if form := f(); form != nil {
-			d.Forms = append(d.Forms, form)
-		}
-	}
 	return d
 }
 
-func less(a, b Identity) bool {
-	if a.Category != b.Category {
-		return a.Category < b.Category
+func (d *Disco) add(part Description) {
+	if part.Identity != (Identity{}) {
+		d.Identities = append(d.Identities, part.Identity)
 	}
-	if a.Type != b.Type {
-		return a.Type < b.Type
+	if part.Revise != nil {
+		d.Features = part.Revise(d.Features)
 	}
-	return a.Name < b.Name
+	if part.Items != nil {
+		d.Items = append(d.Items, part.Items)
+	}
+	if part.Pager != nil {
+		d.Pager = part.Pager
+	}
+	if part.Form != nil {
+		if form := part.Form(); form != nil {
+			d.Forms = append(d.Forms, form)
+		}
+	}
+}
+
+// Scopes returns the scopes that are registered so far.
+func (r *Router) Scopes() []Scope {
+	all := []Scope{Domain, Account}
+	for i := range r.reg.services {
+		all = append(all, Account+1+Scope(i))
+	}
+	return all
+}
+
+// ServiceItems lists the service domains under an IM domain.
+func (r *Router) ServiceItems(domain string) (all []Item) {
+	for i, h := range r.reg.services {
+		if h.Domains == nil {
+			continue
+		}
+
+		name := ""
+		for _, part := range r.reg.descriptions[Account+1+Scope(i)] {
+			name = cmp.Or(name, part.Identity.Name)
+		}
+		for _, d := range h.Domains() {
+			if strings.HasSuffix(d, "."+domain) {
+				all = append(all, Item{JID: jid.JID{Domain: d}, Name: name})
+			}
+		}
+	}
+	return all
+}
+
+// PeerItems lists the services of peer clusters under an IM domain.
+func (r *Router) PeerItems(domain string) []Item {
+	if items := r.reg.Parts.Peers.Items; items != nil {
+		return items(domain)
+	}
+	return nil
+}
+
+// StreamFeatures returns the stream features that are sent after authentication, as canonical XML.
+func (r *Router) StreamFeatures() (all []byte) {
+	for _, xml := range r.reg.streamXML {
+		all = append(all, xml()...)
+	}
+	return all
+}
+
+// BindFeatures returns the namespaces of the features that a client can turn on while it binds (XEP-0386), sorted.
+func (r *Router) BindFeatures() (all []string) {
+	for w := range r.reg.Parts.AtBind {
+		all = append(all, w.Space)
+	}
+	slices.Sort(all)
+	return slices.Compact(all)
+}
+
+// Bound returns the elements that features add to a user's Bind 2 <bound/> response, as canonical XML.
+func (r *Router) Bound(user jid.JID) (xml []byte) {
+	if bound := r.reg.Parts.Bound; bound != nil {
+		r.guard("bound", func() { xml = bound(user) })
+	}
+	return xml
 }

@@ -70,9 +70,6 @@ func (noSecrets) Seal(name, _ string) ([]byte, error) {
 // Open implements Secrets.
 func (noSecrets) Open(string) (string, error) { return "", nil }
 
-// Env returns the node's environment.
-func (g *Registry) Env() Env { return g.router.env }
-
 // StoreSecret stores a secret in the control log, replacing the one of that name, in one record with any further entries.
 func (r *Router) StoreSecret(ctx context.Context, name, secret string, with ...*log.Entry) error {
 	sealed, err := r.env.Secrets.Seal(name, secret)

@@ -95,7 +95,7 @@ func (a *Actor) outdated(req *attachRequest, m session.Move) bool {
 	}
 
 	if a.r.sessions.Claims(req.Session) > *m.Basis {
-		rec, _ := a.r.reg.recorder.Lookup(req.Session)
+		rec, _ := a.r.reg.Parts.Recorder.Lookup(req.Session)
 		return rec.Node != req.node // otherwise it repeats its own claim
 	}
 	return m.Pause != 0 && !m.Final && !a.attachmentOf(req.Session).pausedFor(m)

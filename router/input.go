@@ -171,10 +171,8 @@ func (a *Actor) dispatchIQ(c *Ctx, scope Scope, p *stanza.Packet) {
 		a.Reply(p.ErrorReply(stanza.NewError(stanza.BadRequest, "")))
 		return
 	}
-	for _, take := range a.r.reg.iqInterceptors {
-		if take(c, p) {
-			return
-		}
+	if take := a.r.reg.Parts.InterceptIQ; take != nil && take(c, p) {
+		return
 	}
 	if h := a.r.reg.iq[iqKey{scope, payload.Space, payload.Local}]; h != nil {
 		h(c, p)
@@ -298,10 +296,10 @@ func (a *Actor) batchableInputs(at *Attached) int {
 		}
 		n, to = n+1, e.p.To
 	}
-	if n < 2 || a.r.reg.messageStore == nil || a.r.Filtering() {
+	if n < 2 || a.r.reg.Parts.MessageStore == nil || a.r.Filtering() {
 		return min(n, 1)
 	}
-	return min(n, a.r.reg.messageStore.BatchLimit(&at.ctx, to.Bare()))
+	return min(n, a.r.reg.Parts.MessageStore.BatchLimit(&at.ctx, to.Bare()))
 }
 
 // handleInputBatch handles the session's first n queued messages and writes them in one log record. They count as

@@ -22,27 +22,20 @@ func (r *Router) Lapsed(node uint32, incarnation uint64) bool {
 func (c *Ctx) MayResume() bool { return c.mayResume(c.Session) }
 
 func (a *Actor) mayResume(at *Attached) bool {
-	return at.NodeDown() && a.r.reg.recorder != nil && a.r.reg.recorder.Has(at.ID)
+	return at.NodeDown() && a.r.reg.Parts.Recorder != nil && a.r.reg.Parts.Recorder.Has(at.ID)
 }
-
-// OnLapse registers fn for each lost session that has not resumed in time. It runs in the user's actor. The session can
-// still resume until its record expires, and fn runs again then.
-func (g *Registry) OnLapse(fn func(c *Ctx, s *Recorded)) { g.onLapse = append(g.onLapse, fn) }
-
-// OnGraceEnd registers fn for the end of a grace period. It runs on every node, and must not block.
-func (g *Registry) OnGraceEnd(fn func()) { g.onGraceEnd = append(g.onGraceEnd, fn) }
 
 // graceEnded lets the sessions of a node's incarnations lapse, from after the first number up to the second.
 func (r *Router) graceEnded(node uint32, after, upTo uint64) {
 	r.Background(func() {
-		if r.ctx.Err() != nil || r.isolated.Load() || r.reg.recorder == nil {
+		if r.ctx.Err() != nil || r.isolated.Load() || r.reg.Parts.Recorder == nil {
 			return
 		}
 
-		for _, fn := range r.reg.onGraceEnd {
+		if fn := r.reg.Parts.GraceEnded; fn != nil {
 			r.guard("lapse", fn)
 		}
-		for _, rec := range r.reg.recorder.Of(node, after, upTo) {
+		for _, rec := range r.reg.Parts.Recorder.Of(node, after, upTo) {
 			r.lapse(&rec)
 		}
 	})
@@ -59,11 +52,11 @@ func (r *Router) RecordDeleted(rec *Recorded) {
 // lapse acts only on the user's home node.
 func (r *Router) lapse(rec *Recorded) {
 	_ = r.RunInActor(rec.User, func(c *Ctx) {
-		if r.reg.recorder.Claims(rec.ID) > rec.Claims || c.attachmentOf(rec.ID) != nil {
+		if r.reg.Parts.Recorder.Claims(rec.ID) > rec.Claims || c.attachmentOf(rec.ID) != nil {
 			return
 		}
 
-		for _, fn := range r.reg.onLapse {
+		if fn := r.reg.Parts.Lapsed; fn != nil {
 			fn(c, rec)
 		}
 		c.rerouteAll(rec.Resource)
@@ -103,7 +96,7 @@ func (r *Router) restoreGrace() {
 // when this node is their home again. It began before that restart, so counting from there is never early.
 func (r *Router) lapseEarlierRuns(n cluster.Node) {
 	left := r.live.Duration(settingLinger) - time.Since(n.Since)
-	if left > 0 && r.reg.recorder != nil && len(r.reg.recorder.Of(n.ID, 0, n.Incarnation-1)) > 0 {
+	if left > 0 && r.reg.Parts.Recorder != nil && len(r.reg.Parts.Recorder.Of(n.ID, 0, n.Incarnation-1)) > 0 {
 		r.presenceStore.AfterGrace(left, func() { r.graceEnded(n.ID, 0, n.Incarnation-1) })
 	}
 }
@@ -140,8 +133,8 @@ func (r *Router) isAlone() bool {
 // keepRows shows the lost sessions of a node's run for some time, as their records have them.
 func (r *Router) keepRows(n cluster.Node, left time.Duration) {
 	var rows []presencestore.Row
-	if left > 0 && r.reg.recorder != nil && n.Incarnation != 0 {
-		for _, rec := range r.reg.recorder.Of(n.ID, n.Incarnation-1, n.Incarnation) {
+	if left > 0 && r.reg.Parts.Recorder != nil && n.Incarnation != 0 {
+		for _, rec := range r.reg.Parts.Recorder.Of(n.ID, n.Incarnation-1, n.Incarnation) {
 			if rec.Presence != nil && r.IsUser(rec.User) {
 				rows = append(rows, session.LostRow(&rec))
 			}

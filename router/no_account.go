@@ -14,7 +14,7 @@ func (r *Router) toUnknownUser(p *stanza.Packet) {
 	if p.Kind == stanza.KindMessage {
 		typ = p.MessageType()
 	}
-	if response := r.reg.unknownUserReply(p); response != nil {
+	if response := r.unknownUserReply(p); response != nil {
 		r.route(response, 0)
 	} else if refuseUnknown(p.Kind, typ) {
 		r.noteRejected(p, Drop, RejectedNoAccount)
@@ -37,4 +37,19 @@ func (r *Router) noAccount(p *stanza.Packet) *stanza.Error {
 		gone.Text, gone.Alternate = "the account was renamed to "+renamedTo, "xmpp:"+url.PathEscape(to.Local)+"@"+to.Domain
 	}
 	return gone
+}
+
+// unknownUserReply returns the registered reply to a stanza for a nonexistent user, or nil.
+func (r *Router) unknownUserReply(p *stanza.Packet) *stanza.Packet {
+	if !p.IsRequest() || p.To.Resource != "" {
+		return nil
+	}
+	payload, ok := p.Payload()
+	if !ok {
+		return nil
+	}
+	if response := r.reg.unknownUserIQ[iqKey{Account, payload.Space, payload.Local}]; response != nil {
+		return response(p)
+	}
+	return nil
 }

@@ -61,12 +61,6 @@ type MessageStore interface {
 	Queue(user jid.JID) []uint64
 }
 
-// SetMessageStore registers the feature that persists messages. Without one, all messages are transient.
-func (g *Registry) SetMessageStore(k MessageStore) {
-	g.messageStore = k
-	g.router.sessions.StoredAt = k.StoredAt
-}
-
 // Written describes a message that is committed to the log.
 type Written struct {
 	Number uint64
@@ -75,10 +69,10 @@ type Written struct {
 
 // persist proposes a message to the message log. It returns false if the message is transient.
 func (a *Actor) persist(c *Ctx, p *stanza.Packet) bool {
-	if a.r.reg.messageStore == nil {
+	if a.r.reg.Parts.MessageStore == nil {
 		return false
 	}
-	e := a.r.reg.messageStore.Entry(c, p)
+	e := a.r.reg.Parts.MessageStore.Entry(c, p)
 	if e == nil {
 		return false
 	}
@@ -90,7 +84,7 @@ func (a *Actor) persist(c *Ctx, p *stanza.Packet) bool {
 // written handles the result of writing a message to the message log. Afterwards the client's stanza counts as handled
 // and is acknowledged. The session's later stanzas cannot overtake the message.
 func (a *Actor) written(c *Ctx, p *stanza.Packet, res fsm.Result, copied bool) {
-	w, err := a.r.reg.messageStore.Written(c, p, res)
+	w, err := a.r.reg.Parts.MessageStore.Written(c, p, res)
 	at := c.Session
 	switch {
 	case at != nil && fault.Is(err, fault.Stale):
@@ -117,7 +111,7 @@ func (r *Router) MessageChanges(index uint64, changes []fsm.Change) {
 // they missed.
 func (r *Router) ReloadMessages() {
 	r.messageFeed.put(feedItem{index: r.messages.Index(), call: func() {
-		for _, fn := range r.reg.onReloadMessages {
+		if fn := r.reg.Parts.MessagesReloaded; fn != nil {
 			r.guard("reload", fn)
 		}
 		for _, a := range r.actors.all() {
@@ -125,10 +119,6 @@ func (r *Router) ReloadMessages() {
 		}
 	}})
 }
-
-// OnReloadMessages registers fn to run after a Raft snapshot has replaced the message log's state. Watch handlers do not
-// see those changes.
-func (g *Registry) OnReloadMessages(fn func()) { g.onReloadMessages = append(g.onReloadMessages, fn) }
 
 // dispatchMessages processes the message log's change feed until the router stops.
 func (r *Router) dispatchMessages() {
@@ -175,10 +165,10 @@ type Arrival struct {
 // The slice collects the actors that the caller must start. enqueuePersisted appends those that were idle, and returns
 // the slice.
 func (r *Router) enqueuePersisted(ch fsm.Change, woken []*Actor) []*Actor {
-	if r.reg.messageStore == nil {
+	if r.reg.Parts.MessageStore == nil {
 		return woken
 	}
-	m := r.reg.messageStore.Arrived(ch)
+	m := r.reg.Parts.MessageStore.Arrived(ch)
 	if m == nil {
 		return woken
 	}
@@ -319,7 +309,7 @@ func (c *Ctx) Accepts(p *stanza.Packet) bool {
 
 // acknowledge tells the message store to remove messages from the recipient's queue of unacknowledged messages.
 func (r *Router) acknowledge(t Acknowledged) {
-	if r.reg.messageStore != nil {
-		r.reg.messageStore.Acknowledged(t)
+	if r.reg.Parts.MessageStore != nil {
+		r.reg.Parts.MessageStore.Acknowledged(t)
 	}
 }

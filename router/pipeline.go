@@ -351,8 +351,8 @@ func (a *Actor) deliver(c *Ctx, p *stanza.Packet, to []*Attached) {
 		for _, fn := range a.r.reg.Pipeline.Delivered.fns {
 			fn(c, p, to)
 		}
-		if p.Number != 0 && a.r.reg.messageStore != nil {
-			a.r.reg.messageStore.Delivered(p, to)
+		if p.Number != 0 && a.r.reg.Parts.MessageStore != nil {
+			a.r.reg.Parts.MessageStore.Delivered(p, to)
 		}
 	}
 }

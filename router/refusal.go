@@ -48,7 +48,7 @@ func (a *Actor) postpone(p *stanza.Packet, err error) bool {
 	}
 	r.last = now
 	soon := a.r.recovering.Load() && now.Sub(r.since) < grace
-	if rec := a.r.reg.recorder; rec == nil || !rec.Has(at.ID) || !soon && a.r.live.Bool(settingBounce) {
+	if rec := a.r.reg.Parts.Recorder; rec == nil || !rec.Has(at.ID) || !soon && a.r.live.Bool(settingBounce) {
 		return false
 	}
 	if r.from == 0 || at.current < r.from {

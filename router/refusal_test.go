@@ -20,7 +20,7 @@ func withFlakyLog(t *testing.T, fn func(g *rig, alice *client, failing *atomic.B
 		failing atomic.Bool
 	)
 	simulateWith(t, 2, func(reg *Registry) {
-		reg.SetRecorder(fakeRecorder{})
+		reg.Parts.Recorder = fakeRecorder{}
 		reg.Pipeline.Take.Add(func(c *Ctx, p *stanza.Packet) bool {
 			c.ProposeMessage(func(c *Ctx, res fsm.Result) {
 				if res.Err != nil {

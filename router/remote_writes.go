@@ -58,7 +58,7 @@ func (w *remoteWrite) try() bool {
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
 	defer cancel()
 
-	refusal, err := a.r.callWithRetries(ctx, rpc{to: w.To, method: w.Method, urgent: w.isUrgent(), caller: w.c}, w.request)
+	refusal, err := a.r.callWithRetries(ctx, envelope{to: w.To, method: w.Method, urgent: w.isUrgent(), caller: w.c}, w.request)
 	switch {
 	case a.r.ctx.Err() != nil:
 		return true // without a result: if the session continues, its next home repeats the write
@@ -69,9 +69,9 @@ func (w *remoteWrite) try() bool {
 			a.post(event{call: func(a *Actor) { a.disconnectInDoubt(w.c.Session) }})
 		}
 		return false
-	case w.inDoubt && w.c.ownsInput() && a.r.reg.recorder != nil:
+	case w.inDoubt && w.c.ownsInput() && a.r.reg.Parts.Recorder != nil:
 		// Only this attempt was refused. An earlier one that the log has accepted precedes the flush.
-		if a.r.reg.recorder.Flush(ctx) != nil {
+		if a.r.reg.Parts.Recorder.Flush(ctx) != nil {
 			return false
 		}
 		if w.Stored() {

@@ -75,15 +75,15 @@ func (r *Router) IsMeshUser(user jid.JID) bool {
 
 // IsPeerService reports whether a JID belongs to a service of a peer cluster, such as a MUC room.
 func (r *Router) IsPeerService(j jid.JID) bool {
-	return r.reg.peers.IsService != nil && r.reg.peers.IsService(j.Domain) && r.IsPeer(j)
+	return r.reg.Parts.Peers.IsService != nil && r.reg.Parts.Peers.IsService(j.Domain) && r.IsPeer(j)
 }
 
 // PeerName returns the name of the peer cluster that a JID is routed to; "" for any other JID.
 func (r *Router) PeerName(j jid.JID) string {
-	if r.reg.peers.Name == nil || !r.IsPeer(j) {
+	if r.reg.Parts.Peers.Name == nil || !r.IsPeer(j) {
 		return ""
 	}
-	return r.reg.peers.Name(j)
+	return r.reg.Parts.Peers.Name(j)
 }
 
 // Peers holds the lookup functions for peer clusters.
@@ -91,17 +91,6 @@ type Peers struct {
 	IsService func(domain string) bool   // reports whether a domain is the local name of a service, such as MUC, in a peer cluster; does no I/O
 	Name      func(j jid.JID) string     // returns the name of the peer that a JID is routed to
 	Items     func(domain string) []Item // returns the services of peer clusters to list in an IM domain's disco#items
-}
-
-// UsePeers registers the lookup functions for peer clusters.
-func (g *Registry) UsePeers(p Peers) { g.peers = p }
-
-// PeerItems lists the services of peer clusters, for service discovery on an IM domain.
-func (g *Registry) PeerItems(domain string) []Item {
-	if g.peers.Items == nil {
-		return nil
-	}
-	return g.peers.Items(domain)
 }
 
 // Serves reports whether a domain is the cluster's own: an IM domain or a service domain.

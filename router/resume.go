@@ -39,17 +39,13 @@ type Claim struct {
 	After       int64 // Recorded.Requested as the node knew it then, or session.RepeatOnly
 }
 
-// SetRecorder registers the feature that persists sessions. Without one, a session cannot be resumed after its node
-// fails.
-func (g *Registry) SetRecorder(r Recorder) { g.recorder, g.router.sessions.Recorder = r, r }
-
 // resume handles a stream resumption: it transfers ownership of the persisted session to the requesting node, and then
 // attaches the session.
 func (a *Actor) resume(req *attachRequest) {
 	move := session.ParseMove(req.Attrs[session.MoveAttr])
 	delete(req.Attrs, session.MoveAttr)
 
-	rec := a.r.reg.recorder
+	rec := a.r.reg.Parts.Recorder
 	switch {
 	case rec == nil:
 		a.r.refuseAttach(req, fault.New(fault.NotFound, "session.resume", a.user.String(), "there is no such session"))
@@ -201,10 +197,10 @@ func (a *Actor) errResumedElsewhere() error {
 
 // LastResumption returns ResumeRequest.After for a request that arrives now.
 func (r *Router) LastResumption(id uint64) int64 {
-	if r.reg.recorder == nil || r.ctx.Err() != nil {
+	if r.reg.Parts.Recorder == nil || r.ctx.Err() != nil {
 		return 0
 	}
-	rec, _ := r.reg.recorder.Lookup(id)
+	rec, _ := r.reg.Parts.Recorder.Lookup(id)
 	return rec.Requested
 }
 
@@ -222,7 +218,7 @@ const (
 // should try again.
 func (r *Router) Retain(ctx context.Context, q ResumeRequest, claims uint64) (Ownership, error) {
 	var err error
-	switch rec := r.reg.recorder; {
+	switch rec := r.reg.Parts.Recorder; {
 	case rec == nil:
 	case r.isolated.Load() && !r.recovering.Load():
 		err = isolatedFault("session.resume", q.User)

@@ -22,7 +22,7 @@ type fakeRecorder struct {
 }
 
 func (s fakeRecorder) Name() string            { return "shelf" }
-func (s fakeRecorder) Setup(g *Registry) error { g.SetRecorder(s); return nil }
+func (s fakeRecorder) Setup(g *Registry) error { g.Parts.Recorder = s; return nil }
 func (s fakeRecorder) Record(Recorded)         {}
 
 func (s fakeRecorder) Flush(context.Context) error { return nil }
@@ -66,7 +66,7 @@ func TestFailedResumeReportsHandledCount(t *testing.T) {
 // resume resumes a session of alice at a node, which knows that her client shows nobody.
 func (g *rig) resume(node uint32, id uint64) *client {
 	g.t.Helper()
-	rec, _ := g.nodes[node].r.reg.recorder.Lookup(id)
+	rec, _ := g.nodes[node].r.reg.Parts.Recorder.Lookup(id)
 	g.nodes[node].r.sessions.Deposit(&session.Transfer{Session: id, Claims: rec.Claims})
 
 	c := &client{g: g, name: fmt.Sprint("at node ", node)}

@@ -26,12 +26,6 @@ func (e Revocation) Affects(account jid.JID, rights fsm.Rights) bool {
 	return e.All || e.Accounts[account].Rights&rights != 0
 }
 
-// OnRevoke registers fn to run when access rights may have been withdrawn. Call it before the router starts. Each node
-// runs the handlers one after another on one goroutine, so they must not wait for the network.
-func (g *Registry) OnRevoke(fn func(Revocation)) {
-	g.revocations.handlers = append(g.revocations.handlers, fn)
-}
-
 // revocations passes Revocation events to the OnRevoke handlers. Changes that occur while the handlers are busy are
 // merged into a single next event.
 type revocations struct {

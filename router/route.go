@@ -45,7 +45,7 @@ func (r *Router) routeAfter(p *stanza.Packet, hops uint8, after order.Dependency
 	case class == RemoteJID:
 		r.routeToUser(p, hops, after, via)
 	case p.To.Local == "" && p.Kind == stanza.KindIQ && !p.IsRequest():
-		for _, fn := range r.reg.domainReply {
+		if fn := r.reg.Parts.DomainReply; fn != nil {
 			fn(p)
 		}
 	case p.To.Local == "":

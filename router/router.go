@@ -27,7 +27,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
-	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/process/launch"
 	"muster/log"
@@ -182,13 +181,14 @@ func New(o Options) (*Router, error) {
 	r.order.Met = r.dependencyMet
 	r.sessions = session.NewTable(r.ctx, o.NodeID, sessionNode{r}, o.PresenceStore, o.Logger)
 	r.reg, r.jobs = newRegistry(r), jobs.NewRunner(o.State, o.Logger)
-	r.reg.OnCallNode(callTerminate, r.terminateHere)
+	r.reg.OldOnCallNode(callTerminate, r.terminateHere)
 	r.executor = r.newExecutor(o.Features)
 	for _, f := range o.Features {
 		if err := f.Setup(r.reg); err != nil {
 			return nil, fault.Wrap(err, fault.CodeOf(err), "router.setup", f.Name())
 		}
 	}
+	r.reg.Parts.supply(r.sessions)
 	o.PresenceStore.DeferWith(r.Background)
 	o.PresenceStore.ExtendRecent(func() time.Duration { return maxResumeTimeout * r.live.Duration(ResumeTimeout) })
 	o.PresenceStore.OnChange(func(c presencestore.Change) {
@@ -320,21 +320,7 @@ func (r *Router) sweep() {
 	}
 }
 
-// StreamFeatures returns the stream features that are sent after authentication, as canonical XML.
-func (r *Router) StreamFeatures() []byte { return r.reg.streamFeatures() }
-
-// BindFeatures returns the namespaces of the features that a client can turn on while it binds (XEP-0386), sorted.
-func (r *Router) BindFeatures() []string { return r.reg.bindFeatures() }
-
-// Bound returns the elements that features add to a user's Bind 2 <bound/> response, as canonical XML.
-func (r *Router) Bound(user jid.JID) (all []byte) {
-	for _, fn := range r.reg.bound {
-		r.guard("bound", func() { all = append(all, fn(user)...) })
-	}
-	return all
-}
-
-// Registry returns the features' registrations, for use by service discovery.
+// Registry returns the features' registrations, for edges that register RPCs and watchers.
 func (r *Router) Registry() *Registry { return r.reg }
 
 // PresenceStore returns this node's presence store.

@@ -11,19 +11,6 @@ import (
 	"muster/router/frame"
 )
 
-// CallHandler handles an RPC in the user actor or service actor of the target JID. It must call reply once, from the
-// actor, either immediately or later.
-type CallHandler func(c *Ctx, body []byte, reply func(response []byte, err error))
-
-// OnCall registers the handler of an RPC method, such as "rooms.occupants". Features use RPCs to reach the node that
-// owns a JID's state. It panics if the method already has a handler.
-func (g *Registry) OnCall(method string, h CallHandler) {
-	if g.callHandlers[method] != nil {
-		panic("router: two handlers for the question " + method)
-	}
-	g.callHandlers[method] = h
-}
-
 // outboundCalls tracks this node's RPCs that await a response from another node.
 type outboundCalls struct {
 	mu   sync.Mutex
@@ -46,28 +33,8 @@ type callResponse struct {
 // ErrStopped is the result of an RPC on a router that has stopped. Retrying it on this node is futile.
 var ErrStopped error = fault.New(fault.Unavailable, "router.ask", "", "the server is stopping; try again at another node")
 
-// Call sends an RPC to the actor of a JID, on whichever node it runs, and returns the response. The RPC is retried if
-// the actor moves meanwhile, so a handler may receive it twice. Faults: those of the handler, NotFound for an unknown
-// JID, Timeout when ctx ends, ErrStopped on a stopped router.
-func (r *Router) Call(ctx context.Context, to jid.JID, method string, body []byte) ([]byte, error) {
-	return r.CallWithRetryFlag(ctx, to, method, func(bool) []byte { return body })
-}
-
-// CallWithRetryFlag is like Call, but takes a function that builds the request for each attempt. The function receives
-// true on a retry. It can put that flag in the request, so that the handler avoids repeating the effects of an earlier
-// attempt.
-func (r *Router) CallWithRetryFlag(ctx context.Context, to jid.JID, method string, body func(again bool) []byte) ([]byte, error) {
-	return r.callWithRetries(ctx, rpc{to: to, method: method}, body)
-}
-
-// CallWhenCurrent is like Call, but the handler runs only once its node has applied as much of the control log as this
-// node has now.
-func (r *Router) CallWhenCurrent(ctx context.Context, to jid.JID, method string, body []byte) ([]byte, error) {
-	return r.callWithRetries(ctx, rpc{to: to, method: method, index: r.state.Index()}, func(bool) []byte { return body })
-}
-
-// rpc is a request to an actor or a node.
-type rpc struct {
+// envelope is an encoded request to an actor or a node.
+type envelope struct {
 	to       jid.JID // zero: the node itself
 	method   string
 	body     []byte
@@ -77,9 +44,9 @@ type rpc struct {
 	maxDelay time.Duration // limits the wait for a worker; zero: no limit
 }
 
-// callWithRetries sends an RPC until it is answered; body builds each attempt. It fails with a Gone fault once the
-// caller's session has moved.
-func (r *Router) callWithRetries(ctx context.Context, q rpc, body func(again bool) []byte) ([]byte, error) {
+// callWithRetries sends an RPC until it is answered; body, unless nil, builds each attempt. It fails with a Gone fault
+// once the caller's session has moved.
+func (r *Router) callWithRetries(ctx context.Context, q envelope, body func(again bool) []byte) ([]byte, error) {
 	to := q.to.Bare()
 	q.to = to
 	for again := false; ; again = true {
@@ -90,7 +57,9 @@ func (r *Router) callWithRetries(ctx context.Context, q rpc, body func(again boo
 			return nil, ErrStopped
 		}
 
-		q.body = body(again)
+		if body != nil {
+			q.body = body(again)
+		}
 		response := r.callOnce(ctx, q)
 		if !response.lost {
 			return response.body, response.err
@@ -110,7 +79,7 @@ func (r *Router) callWithRetries(ctx context.Context, q rpc, body func(again boo
 // callRetryDelay is the delay between attempts to reach a JID's actor.
 const callRetryDelay = 100 * time.Millisecond
 
-func (r *Router) callOnce(ctx context.Context, q rpc) callResponse {
+func (r *Router) callOnce(ctx context.Context, q envelope) callResponse {
 	home, where := r.locate(q.to)
 	ch := make(chan callResponse, 1)
 	switch where {
@@ -128,7 +97,7 @@ func (r *Router) callOnce(ctx context.Context, q rpc) callResponse {
 }
 
 // callPeer sends an RPC to another node, or to an actor there.
-func (r *Router) callPeer(ctx context.Context, home cluster.Home, q rpc) callResponse {
+func (r *Router) callPeer(ctx context.Context, home cluster.Home, q envelope) callResponse {
 	ch := make(chan callResponse, 1)
 	r.count.calls.Add(1)
 	id := r.calls.add(home.Node, q.urgent, ch)
@@ -153,7 +122,7 @@ func (r *Router) awaitResponse(ctx context.Context, ch <-chan callResponse, meth
 }
 
 // callLocal queues an RPC for an actor on this node. It returns the actor if the caller must run it, else nil.
-func (r *Router) callLocal(q rpc, epoch uint64, response func(callResponse)) *Actor {
+func (r *Router) callLocal(q envelope, epoch uint64, response func(callResponse)) *Actor {
 	h := r.reg.callHandlers[q.method]
 	if h == nil {
 		response(callResponse{err: fault.New(fault.NotSupported, "router.ask", q.method, "this node's release does not support this request; see muster upgrade status")})
@@ -211,22 +180,7 @@ func (a *Actor) redirectCalls() {
 	a.inboundCalls = nil
 }
 
-// Call sends an RPC from inside an actor without blocking it; see Router.Call. The done callback runs in this actor
-// with the response. The client's later stanzas wait until then.
-//
-// The RPC is no longer retried once the session moves to another node. That node handles the client's stanza again. A
-// retry from this node could arrive out of order, after the client's later stanzas.
-func (c *Ctx) Call(to jid.JID, method string, body []byte, done func(c *Ctx, response []byte, err error)) {
-	c.call(rpc{to: to, method: method, body: body, urgent: c.isUrgent(), maxDelay: MaxCallDelay}, done)
-}
-
-// CallForRemote is Call for a stanza from another server, whose sender's later stanzas the caller holds until done
-// runs. The RPC is therefore urgent. Nothing can overtake it, so MaxCallDelay does not apply.
-func (c *Ctx) CallForRemote(to jid.JID, method string, body []byte, done func(c *Ctx, response []byte, err error)) {
-	c.call(rpc{to: to, method: method, body: body, urgent: true}, done)
-}
-
-func (c *Ctx) call(q rpc, done func(c *Ctx, response []byte, err error)) {
+func (c *Ctx) call(q envelope, done func(c *Ctx, response []byte, err error)) {
 	q.caller = c
 	queued := time.Now()
 
@@ -236,7 +190,7 @@ func (c *Ctx) call(q rpc, done func(c *Ctx, response []byte, err error)) {
 			return errOverloaded(c.Actor)
 		}
 
-		response, err = c.r.callWithRetries(ctx, q, func(bool) []byte { return q.body })
+		response, err = c.r.callWithRetries(ctx, q, nil)
 		return err
 	}, func(c *Ctx, err error) { done(c, response, err) })
 }
@@ -340,7 +294,7 @@ func (r *Router) handlePeerCall(peer uint32, f frame.Call) {
 			return
 		}
 	}
-	q := rpc{to: f.To, method: f.Method, body: f.Body, urgent: f.Urgent()}
+	q := envelope{to: f.To, method: f.Method, body: f.Body, urgent: f.Urgent()}
 	if a := r.callLocal(q, f.Epoch, response); a != nil {
 		r.start(a)
 	}

@@ -3,37 +3,47 @@ package router
 import (
 	"context"
 	"sync"
+	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 )
 
-// NodeCallHandler handles an RPC addressed to a node. It runs outside any actor and must respond without waiting for
-// other work.
-type NodeCallHandler func(body []byte) []byte
+// nodeCallHandler handles an encoded RPC to a node.
+type nodeCallHandler func(body []byte) ([]byte, error)
 
-// OnCallNode registers the handler of a node RPC method. It panics if the method already has a handler.
-func (g *Registry) OnCallNode(method string, h NodeCallHandler) {
-	if g.nodeCallHandlers[method] != nil {
-		panic("router: two handlers for the question " + method)
+func decodingNodeCalls[Q, A any](h func(Q) A) nodeCallHandler {
+	return func(body []byte) ([]byte, error) {
+		request, err := rpc.Decode[Q](body)
+		if err != nil {
+			return nil, err
+		}
+		return rpc.Encode(h(request)), nil
 	}
-	g.nodeCallHandlers[method] = h
+}
+
+// CallNode sends an RPC to one node. Faults: Unavailable, Timeout, and NotSupported if the node's release lacks the
+// method.
+func (r *Router) CallNode[Q, A any](ctx context.Context, node uint32, method rpc.Node[Q, A], q Q) (A, error) {
+	return rpc.Result[A](r.callNode(ctx, node, string(method), rpc.Encode(q)))
 }
 
 // CallNodes sends an RPC to all nodes that are up, including this one, and returns the responses by node ID. Nodes that
 // fail, or have not responded when ctx ends, are omitted.
-func (r *Router) CallNodes(ctx context.Context, method string, body []byte) map[uint32][]byte {
+func (r *Router) CallNodes[Q, A any](ctx context.Context, method rpc.Node[Q, A], q Q) map[uint32]A {
 	var (
-		mu  sync.Mutex
-		wg  sync.WaitGroup
-		out = map[uint32][]byte{}
+		mu   sync.Mutex
+		wg   sync.WaitGroup
+		body = rpc.Encode(q)
+		out  = map[uint32]A{}
 	)
 	for id, n := range r.homes.Nodes() {
 		if !n.Up {
 			continue
 		}
 		wg.Go(func() {
-			if response, err := r.CallNode(ctx, id, method, body); err == nil {
+			if response, err := rpc.Result[A](r.callNode(ctx, id, string(method), body)); err == nil {
 				mu.Lock()
 				defer mu.Unlock()
 				out[id] = response
@@ -44,13 +54,40 @@ func (r *Router) CallNodes(ctx context.Context, method string, body []byte) map[
 	return out
 }
 
-// CallNode sends an RPC to one node. Faults: Unavailable, Timeout, and NotSupported if the node's release lacks the
-// method.
-func (r *Router) CallNode(ctx context.Context, node uint32, method string, body []byte) ([]byte, error) {
+// Report is a node's response to a Survey.
+type Report[A any] struct {
+	Node  cluster.Node
+	Value A
+}
+
+// Survey is CallNodes for a status: it waits at most for timeout, and includes this node even if the cluster considers
+// it down. It returns the responses in the order of cluster.Nodes, and the names of the other nodes except witnesses.
+func (r *Router) Survey[Q, A any](ctx context.Context, timeout time.Duration, method rpc.Node[Q, A], q Q) (reports []Report[A], silent []string) {
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+
+	responses := r.CallNodes(ctx, method, q)
+	if _, ok := responses[r.node]; !ok {
+		if own, err := r.CallNode(ctx, r.node, method, q); err == nil {
+			responses[r.node] = own
+		}
+	}
+
+	for _, n := range cluster.Nodes(r.state) {
+		if response, ok := responses[n.ID]; ok {
+			reports = append(reports, Report[A]{n, response})
+		} else if !n.Witness {
+			silent = append(silent, n.Name)
+		}
+	}
+	return reports, silent
+}
+
+func (r *Router) callNode(ctx context.Context, node uint32, method string, body []byte) ([]byte, error) {
 	if node == r.node {
 		return r.handleNodeCall(method, body)
 	}
-	a := r.callPeer(ctx, cluster.Home{Node: node}, rpc{method: method, body: body})
+	a := r.callPeer(ctx, cluster.Home{Node: node}, envelope{method: method, body: body})
 	if a.lost {
 		return nil, fault.New(fault.Unavailable, "router.ask", method, "the cluster node stopped before it answered; try again")
 	}
@@ -62,12 +99,8 @@ func (r *Router) handleNodeCall(method string, body []byte) ([]byte, error) {
 	if h == nil {
 		return nil, fault.New(fault.NotSupported, "router.ask", method, "this node's release does not support this request; see muster upgrade status")
 	}
-	return h(body), nil
+	return h(body)
 }
-
-// OnRehome registers fn to run when a node goes down or comes up, or this one rejoins. MUC rooms and other
-// services may then have moved to different nodes. fn runs on its own goroutine.
-func (g *Registry) OnRehome(fn func()) { g.onRehome = append(g.onRehome, fn) }
 
 // notifyRehome runs the OnRehome handlers.
 func (r *Router) notifyRehome() {

@@ -27,7 +27,7 @@ type savedSession struct {
 
 // withSavedSessions calls fn with the file's path, if this node has a data directory.
 func (r *Router) withSavedSessions(fn func(path string) error) {
-	if r.env.FS == nil || r.env.DataDir == "" || r.reg.recorder == nil {
+	if r.env.FS == nil || r.env.DataDir == "" || r.reg.Parts.Recorder == nil {
 		return
 	}
 	if err := fn(r.env.FS.PathJoin(r.env.DataDir, savedSessionsFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {

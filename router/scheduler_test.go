@@ -211,7 +211,7 @@ func TestCallThatHoldsInputOvertakesABacklogOnAnotherNode(t *testing.T) {
 		caller := g.crowd(1, 1)[0].s.JID()
 		g.users(2, "held", "remote", "aside")
 		var ordinary atomic.Bool
-		g.nodes[2].r.reg.OnCall("note", func(c *Ctx, _ []byte, reply func([]byte, error)) {
+		g.nodes[2].r.reg.OldOnCall("note", func(c *Ctx, _ []byte, reply func([]byte, error)) {
 			if c.User().Local == "aside" {
 				ordinary.Store(true)
 			}
@@ -226,9 +226,9 @@ func TestCallThatHoldsInputOvertakesABacklogOnAnotherNode(t *testing.T) {
 			}
 		}
 		g.nodes[1].r.Active(caller, func(c *Ctx) {
-			c.Call(addr("aside"), "note", nil, count)
-			c.CallForRemote(addr("remote"), "note", nil, count)
-			(&Ctx{Actor: c.Actor, Session: c.Sessions()[0]}).Call(addr("held"), "note", nil, count)
+			c.OldCall(addr("aside"), "note", nil, count)
+			c.OldCallForRemote(addr("remote"), "note", nil, count)
+			(&Ctx{Actor: c.Actor, Session: c.Sessions()[0]}).OldCall(addr("held"), "note", nil, count)
 		})
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -250,7 +250,7 @@ func TestLateCallIsNotSent(t *testing.T) {
 		release := holdOrdinaryStarts(r)
 		var got error
 		r.Active(c.s.JID(), func(c *Ctx) {
-			c.Call(c.User(), "unknown", nil, func(_ *Ctx, _ []byte, err error) { got = err })
+			c.OldCall(c.User(), "unknown", nil, func(_ *Ctx, _ []byte, err error) { got = err })
 		})
 		r.promote(c.s.JID())
 

@@ -48,41 +48,6 @@ type ServiceDomain struct {
 	Leave func(c *Ctx)
 }
 
-// Serve registers a service domain, and returns the scope for its IQ handlers and service discovery information.
-func (g *Registry) Serve(h ServiceDomain) Scope {
-	g.services = append(g.services, &h)
-	return Account + Scope(len(g.services))
-}
-
-// ServiceItems lists the service domains under an IM domain, for service discovery.
-func (g *Registry) ServiceItems(domain string) []Item {
-	var all []Item
-	for i, h := range g.services {
-		if h.Domains == nil {
-			continue
-		}
-		name := ""
-		if ids := g.identities[Account+1+Scope(i)]; len(ids) > 0 {
-			name = ids[0].Name
-		}
-		for _, d := range h.Domains() {
-			if strings.HasSuffix(d, "."+domain) {
-				all = append(all, Item{JID: jid.JID{Domain: d}, Name: name})
-			}
-		}
-	}
-	return all
-}
-
-// Scopes returns the scopes of the service domains in order of registration.
-func (g *Registry) Scopes() []Scope {
-	var all []Scope
-	for i := range g.services {
-		all = append(all, Account+1+Scope(i))
-	}
-	return all
-}
-
 // Subdomains builds ServiceDomain.Serves and ServiceDomain.Domains for a service that has a subdomain under every IM
 // domain.
 //

@@ -67,7 +67,7 @@ func (r *Router) Bind(ctx context.Context, b BindRequest) (*Session, error) {
 	}
 	var attrs session.Attrs // the few attributes set here are far below the size limits, so Set cannot fail
 	for _, w := range b.Features {
-		if m, ok := r.reg.atBind[w]; ok {
+		if m, ok := r.reg.Parts.AtBind[w]; ok {
 			_ = attrs.Set(m.Key, m.Value)
 		}
 	}
@@ -225,3 +225,8 @@ func (n sessionNode) Bounce(p *stanza.Packet, condition stanza.Condition) {
 
 // Acknowledged implements session.Node.
 func (n sessionNode) Acknowledged(t Acknowledged) { n.acknowledge(t) }
+
+// CallNode implements session.Node.
+func (n sessionNode) CallNode(ctx context.Context, node uint32, method string, body []byte) ([]byte, error) {
+	return n.callNode(ctx, node, method, body)
+}

@@ -22,10 +22,6 @@ const (
 	terminateReason  = "the session was ended by an administrator"
 )
 
-// OnTerminate registers fn to run on each node when an administrator ends all sessions of a user, for sessions that the
-// router does not hold. fn must not block. Call OnTerminate before the router starts.
-func (g *Registry) OnTerminate(fn func(user jid.JID)) { g.onTerminate = append(g.onTerminate, fn) }
-
 // TerminateSessions ends the sessions of a bare or full JID for an administrator. Unlike EndSessions it does not rely
 // on the home node, and it waits until each node has confirmed or is down. It returns the incarnations of the nodes
 // that have confirmed, and an error if a node that shows such a session has done neither.
@@ -59,7 +55,7 @@ func (r *Router) TerminateSessions(ctx context.Context, who jid.JID) (confirmed 
 
 func (r *Router) terminateAt(ctx context.Context, node uint32, who jid.JID) bool {
 	for ctx.Err() == nil && (node == r.node || r.upInLog(node)) {
-		_, err := r.CallNode(ctx, node, callTerminate, who.Append(nil))
+		_, err := r.OldCallNode(ctx, node, callTerminate, who.Append(nil))
 		if err == nil {
 			return true
 		}
@@ -93,7 +89,7 @@ func (r *Router) terminateHere(body []byte) []byte {
 	}
 
 	if who.IsBare() {
-		for _, fn := range r.reg.onTerminate {
+		if fn := r.reg.Parts.Terminated; fn != nil {
 			fn(who)
 		}
 	}

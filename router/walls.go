@@ -57,9 +57,6 @@ func (r *Router) SetWalls(w Walls, change WallChange) {
 	}
 }
 
-// OnWalls registers fn to run after the ethical walls or their members have changed. fn must not block.
-func (g *Registry) OnWalls(fn func(WallChange)) { g.onWalls = append(g.onWalls, fn) }
-
 // WallText is the error text for a stanza that an ethical wall blocks.
 const WallText = "an ethical wall of your organization does not allow this communication"
 

@@ -74,7 +74,7 @@ func (s *service) unbindElsewhere(nodes []uint32, u unbind) []binding {
 			continue
 		}
 		all.Go(func() {
-			answer, err := s.Router.CallNode(ctx, node, askBindings, body)
+			answer, err := s.Router.OldCallNode(ctx, node, askBindings, body)
 			if err == nil {
 				err = json.Unmarshal(answer, &rest[i])
 			}

@@ -26,7 +26,7 @@ func (s *service) crlsChanged() {
 		go s.guard(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), stack.HandlerTimeout)
 			defer cancel()
-			s.Router.CallNodes(ctx, askEndGrant, []byte(key.(certifiedGrant).grant)) // at a silent node, it expires
+			s.Router.OldCallNodes(ctx, askEndGrant, []byte(key.(certifiedGrant).grant)) // at a silent node, it expires
 		})
 		return true
 	})

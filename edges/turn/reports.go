@@ -88,7 +88,7 @@ func (s *service) pollInto(ctx context.Context, r *reports) []turnnode.Status {
 	defer cancel()
 	var responses map[uint32][]byte
 	if s.enabledAnywhere() {
-		responses = s.n.Router.CallNodes(ctx, statusCall, nil)
+		responses = s.n.Router.OldCallNodes(ctx, statusCall, nil)
 	}
 	return r.record(cluster.Nodes(s.n.State), responses, func(node uint32) bool { return setEnabled.Get(s.n.State, node) })
 }

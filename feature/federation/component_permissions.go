@@ -309,7 +309,7 @@ func (f *Feature) Answered(ctx context.Context, p *stanza.Packet) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, _ = f.r.CallNode(ctx, uint32(node), askAnswered, stanza.AppendBinary(nil, p)) // a node that is gone has nobody who waits
+	_, _ = f.r.OldCallNode(ctx, uint32(node), askAnswered, stanza.AppendBinary(nil, p)) // a node that is gone has nobody who waits
 	return true
 }
 

@@ -170,7 +170,7 @@ func disconnected(domain string) error {
 func (f *Feature) askNode(node uint32, question string, body []byte) ([]byte, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	return f.r.CallNode(ctx, node, question, body)
+	return f.r.OldCallNode(ctx, node, question, body)
 }
 
 // taken answers askHand.

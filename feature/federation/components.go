@@ -73,7 +73,7 @@ const (
 func (f *Feature) Connecting(domain string) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	f.r.CallNodes(ctx, askReplace, []byte(domain))
+	f.r.OldCallNodes(ctx, askReplace, []byte(domain))
 }
 
 func (f *Feature) replace(body []byte) []byte {
@@ -132,7 +132,7 @@ func (f *Feature) here([]byte) []byte {
 
 // connected returns the programs that are connected, the latest last.
 func (f *Feature) connected(ctx context.Context) (all []Component) {
-	for id, answer := range f.r.CallNodes(ctx, askConnected, nil) {
+	for id, answer := range f.r.OldCallNodes(ctx, askConnected, nil) {
 		var part []Component
 		if json.Unmarshal(answer, &part) != nil || slices.ContainsFunc(part, func(c Component) bool { return c.Since == nil }) {
 			continue

@@ -50,7 +50,7 @@ func (f *Feature) learn(program string) {
 	body, _ := json.Marshal(found) // texts
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	f.r.CallNodes(ctx, askNested, body)
+	f.r.OldCallNodes(ctx, askNested, body)
 }
 
 // featuresOf asks a program for its features at a node of service discovery.
@@ -102,7 +102,7 @@ func (f *Feature) catchUp() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	for _, answer := range f.r.CallNodes(ctx, askNested, nil) {
+	for _, answer := range f.r.OldCallNodes(ctx, askNested, nil) {
 		var known []Nested
 		if json.Unmarshal(answer, &known) != nil {
 			continue

@@ -128,7 +128,7 @@ func (f *Feature) Federate(ways router.S2SEdge) { f.ways = ways }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	f.r, f.hosts = reg.Router(), reg.ServiceItems
+	f.r, f.hosts = reg.Router(), reg.Router().ServiceItems
 	if f.r.MessageLog() == nil {
 		return nil // no message log: nothing could wait
 	}
@@ -136,18 +136,18 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(rosterstate.Rosters, f.contactsChanged)
 	reg.OnRow(f.rowChanged)
 	reg.OnRehome(f.catchUp)
-	reg.OnCallNode(askNested, f.takeNested)
-	reg.ReviseFeatures(router.Domain, f.revise(router.Domain))
-	reg.ReviseFeatures(router.Account, f.revise(router.Account))
-	reg.OnCallNode(askStreams, f.streams)
-	reg.OnCallNode(askHand, f.taken)
-	reg.OnCallNode(askAppend, f.appended)
-	reg.OnCallNode(askProgress, f.progress)
-	reg.OnCallNode(askReplace, f.replace)
+	reg.OldOnCallNode(askNested, f.takeNested)
+	reg.Describe(router.Domain, router.Description{Revise: f.revise(router.Domain)})
+	reg.Describe(router.Account, router.Description{Revise: f.revise(router.Account)})
+	reg.OldOnCallNode(askStreams, f.streams)
+	reg.OldOnCallNode(askHand, f.taken)
+	reg.OldOnCallNode(askAppend, f.appended)
+	reg.OldOnCallNode(askProgress, f.progress)
+	reg.OldOnCallNode(askReplace, f.replace)
 	reg.OnRehome(f.closeReplaced)
-	reg.OnCallNode(askConnected, f.here)
-	reg.OnCallNode(askAnswered, f.answered)
-	reg.InterceptIQ(f.delegate)
+	reg.OldOnCallNode(askConnected, f.here)
+	reg.OldOnCallNode(askAnswered, f.answered)
+	reg.Parts.InterceptIQ = f.delegate
 	reg.AdvertiseWhile(func() bool { return f.r.Live().String(delegations) != "" }, router.Domain, stanza.NSDelegation)
 	return nil
 }

@@ -80,7 +80,7 @@ func (f *Feature) opStatus(ctx context.Context, _ *operation.None) (*Status, err
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	s := &Status{Policy: f.r.Live().String(policy), Streams: []Stream{}, Waiting: []Waiting{}}
-	for _, answer := range f.r.CallNodes(ctx, askStreams, nil) {
+	for _, answer := range f.r.OldCallNodes(ctx, askStreams, nil) {
 		var part []Stream
 		if json.Unmarshal(answer, &part) == nil {
 			s.Streams = append(s.Streams, part...)

@@ -70,7 +70,7 @@ func (l *link) attempts() (all []attempt, since time.Time) {
 }
 
 func (f *Feature) setupStatus(reg *router.Registry) {
-	reg.OnCallNode(askStatus, func([]byte) []byte {
+	reg.OldOnCallNode(askStatus, func([]byte) []byte {
 		reports := map[string]nodeReport{}
 		for id, l := range f.view.Load().links {
 			var r nodeReport
@@ -110,7 +110,7 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*peeringapi.Status, 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	reports := map[string]map[string]nodeReport{} // by node name and peer ID
-	for id, answer := range f.router.CallNodes(ctx, askStatus, nil) {
+	for id, answer := range f.router.OldCallNodes(ctx, askStatus, nil) {
 		var byPeer map[string]nodeReport
 		if n, ok := cluster.NodeByID(r, id); ok && json.Unmarshal(answer, &byPeer) == nil {
 			reports[n.Name] = byPeer

@@ -73,10 +73,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnPresenceIn(f.in)
 	reg.OnBind(f.bound)
 	reg.OnUnbind(f.unbound)
-	reg.OnLapse(f.lapsed)
-	reg.TrackPresence(f)
+	reg.Parts.Lapsed = f.lapsed
+	reg.Parts.Presence = f
 	reg.OnReload(f.audience.forgetAll)
-	reg.OnCall(callAnswerProbe, f.answerRemoteProbe)
+	reg.OldOnCall(callAnswerProbe, f.answerRemoteProbe)
 	reg.OnRow(f.rowChanged)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Rosters, f.groupChanged)

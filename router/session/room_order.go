@@ -257,7 +257,7 @@ func (t *Table) flushRoomAcks() {
 }
 
 func (t *Table) notifyServiceAck(service jid.JID, last map[jid.JID]uint64) {
-	for _, fn := range t.OnServiceAck {
-		t.node.Guard("heard", func() { fn(service, last) })
+	if t.OnServiceAck != nil {
+		t.node.Guard("heard", func() { t.OnServiceAck(service, last) })
 	}
 }

@@ -96,7 +96,7 @@ func (p *phoned) status() *cucm.Status { return p.do("sync.status", &operation.N
 // wake has it ask for changes at once.
 func (p *phoned) wake() {
 	p.t.Helper()
-	if _, err := p.router.CallNode(p.t.Context(), p.Identity().NodeID, "sync.wake", nil); err != nil {
+	if _, err := p.router.OldCallNode(p.t.Context(), p.Identity().NodeID, "sync.wake", nil); err != nil {
 		p.t.Fatal(err)
 	}
 }

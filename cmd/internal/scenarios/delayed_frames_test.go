@@ -50,7 +50,7 @@ func healLinks(w *world) {
 
 func bobIsIn(t *testing.T, w *world, room jid.JID) bool {
 	t.Helper()
-	answer, err := w.router.Call(context.Background(), room, "rooms.show", nil)
+	answer, err := w.router.OldCall(context.Background(), room, "rooms.show", nil)
 	if err != nil {
 		t.Fatal(err)
 	}

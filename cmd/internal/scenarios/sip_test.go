@@ -109,7 +109,7 @@ func (o *office) connected() {
 		for to := range o.nodes {
 			for from != to {
 				once, done := context.WithTimeout(ctx, 200*time.Millisecond)
-				_, err := n.router.CallNode(once, to, "are you there", nil)
+				_, err := n.router.OldCallNode(once, to, "are you there", nil)
 				done()
 				if fault.Is(err, fault.NotSupported) { // an answer
 					break

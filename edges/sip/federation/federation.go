@@ -163,7 +163,7 @@ func openFederation(n *edges.Node) (monitor.Service, error) {
 	s.presence.Watch(func(u jid.JID) { s.ifActive(func(r *fedRun) { r.wakeWatchers(u) }) }, s.isWatched)
 	s.feature.OnForwarded(s.fromPeerCluster)
 	reg := n.Router.Registry()
-	reg.OnCall(askFederation, s.forwarded)
+	reg.OldOnCall(askFederation, s.forwarded)
 	reg.OnRehome(func() { s.ifActive(func(r *fedRun) { r.soon(func() { r.reconcile(false) }) }) })
 	reg.OnReload(func() { s.ifRunning(func(r *fedRun) { r.soon(func() { r.reconcile(true) }) }) })
 	reg.OnRevoke(func(e router.Revocation) {

@@ -188,7 +188,7 @@ func (r *fedRun) atOwner(req *sip.Request, f forwardedRequest) []byte {
 	ctx, cancel := context.WithTimeout(r.ctx, handleTime)
 	defer cancel()
 	body, _ := json.Marshal(f) // bytes and strings
-	text, err := r.Router.Call(ctx, f.Remote, askFederation, body)
+	text, err := r.Router.OldCall(ctx, f.Remote, askFederation, body)
 	if err != nil {
 		return []byte(wire.RetryLater(wire.Respond(req, sip.StatusServiceUnavailable, "Service Unavailable")).String())
 	}

@@ -30,7 +30,7 @@ type Tree interface {
 type Feature struct {
 	trees   []Tree // of the domain
 	account []Tree
-	reg     *router.Registry
+	r       *router.Router
 }
 
 var _ router.Feature = (*Feature)(nil)
@@ -60,18 +60,18 @@ func (*Feature) Name() string { return "disco" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
-	f.reg = reg
-	for _, scope := range append([]router.Scope{router.Domain, router.Account}, reg.Scopes()...) {
+	f.r = reg.Router()
+	for _, scope := range f.r.Scopes() {
 		reg.HandleIQ(scope, stanza.NSDiscoInfo, "query", f.info(scope))
 		reg.HandleIQ(scope, stanza.NSDiscoItems, "query", f.items(scope))
 		reg.Advertise(scope, stanza.NSDiscoInfo, stanza.NSDiscoItems)
 	}
 	reg.HandleUnknownUserIQ(stanza.NSDiscoItems, "query", noItems)
-	reg.Identity(router.Domain, "server", "im", "Muster")
-	reg.Identity(router.Account, "account", "registered", "")
+	reg.Describe(router.Domain, router.Description{Identity: router.Identity{Category: "server", Type: "im", Name: "Muster"}})
+	reg.Describe(router.Account, router.Description{Identity: router.Identity{Category: "account", Type: "registered"}})
 	reg.Advertise(router.Domain, stanza.NSCaps)
-	reg.LiveStreamFeature(func() []byte { return capsElement(reg.Disco(router.Domain)) })
-	reg.DiscoForm(router.Domain, func() []byte { return contactForm(reg.Router().Live()) })
+	reg.StreamFeature(func() []byte { return capsElement(f.r.Disco(router.Domain)) })
+	reg.Describe(router.Domain, router.Description{Form: func() []byte { return contactForm(f.r.Live()) }})
 	return nil
 }
 
@@ -91,7 +91,7 @@ func (f *Feature) info(scope router.Scope) router.IQHandler {
 }
 
 func (f *Feature) find(c *router.Ctx, scope router.Scope, node string) (router.Disco, bool) {
-	d := f.reg.Disco(scope)
+	d := f.r.Disco(scope)
 	if node == "" {
 		return d, true
 	}
@@ -112,7 +112,7 @@ func (f *Feature) items(scope router.Scope) router.IQHandler {
 		if !ok {
 			return
 		}
-		if pager := f.reg.PagerOf(scope); pager != nil && node == "" {
+		if pager := f.r.Disco(scope).Pager; pager != nil && node == "" {
 			c.Reply(answerPage(c, iq, pager))
 			return
 		}
@@ -129,9 +129,9 @@ func (f *Feature) list(c *router.Ctx, scope router.Scope, domain, node string) (
 	if node == "" {
 		var all []router.Item
 		if scope == router.Domain {
-			all = append(f.reg.ServiceItems(domain), f.reg.PeerItems(domain)...)
+			all = append(f.r.ServiceItems(domain), f.r.PeerItems(domain)...)
 		}
-		for _, from := range f.reg.Disco(scope).Items {
+		for _, from := range f.r.Disco(scope).Items {
 			all = append(all, from(c)...)
 		}
 		return all, true

@@ -66,16 +66,16 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
-	reg.OnCall(askSpend, f.spend)
+	reg.OldOnCall(askSpend, f.spend)
 	reg.HandleIQ(router.Account, nsDirectory, "directory", handleDirectory)
 
 	f.uds = router.Part[UDS](reg.Env())
 	f.router.Soft().OnChange(f.owners.changed)
-	reg.OnCall(askRemember, func(c *router.Ctx, body []byte, reply func([]byte, error)) { reply(nil, f.storeToken(c.User(), body)) })
+	reg.OldOnCall(askRemember, func(c *router.Ctx, body []byte, reply func([]byte, error)) { reply(nil, f.storeToken(c.User(), body)) })
 
 	reg.Watch(user.Table, f.trace.userChanged)
-	reg.OnCallNode(askSteps, func(name []byte) []byte { return encodeAnswer(f.localSteps(string(name))) })
-	reg.OnCallNode(askUnsupported, func([]byte) []byte { return encodeAnswer(f.Unsupported()) })
+	reg.OldOnCallNode(askSteps, func(name []byte) []byte { return encodeAnswer(f.localSteps(string(name))) })
+	reg.OldOnCallNode(askUnsupported, func([]byte) []byte { return encodeAnswer(f.Unsupported()) })
 	return nil
 }
 

@@ -159,7 +159,7 @@ func askNodes[T any](ctx context.Context, r *router.Router, method, query string
 	defer cancel()
 
 	var unanswered []string
-	answers := r.CallNodes(ctx, method, []byte(query))
+	answers := r.OldCallNodes(ctx, method, []byte(query))
 	for _, n := range cluster.Nodes(r.State()) {
 		var answer T
 		if json.Unmarshal(answers[n.ID], &answer) == nil {

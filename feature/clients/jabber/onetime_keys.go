@@ -31,7 +31,7 @@ type spending struct {
 func (f *Feature) Spend(ctx context.Context, u jid.JID, id []byte, expires time.Time) error {
 	body, err := json.Marshal(spending{hex.EncodeToString(id), expires, rand.Text()})
 	if err == nil {
-		_, err = f.router.Call(ctx, u, askSpend, body)
+		_, err = f.router.OldCall(ctx, u, askSpend, body)
 	}
 	return err
 }

@@ -85,7 +85,7 @@ func (f *Feature) knownToken(u jid.JID, digest string) (tokenRecord, bool) {
 func (f *Feature) rememberToken(ctx context.Context, u jid.JID, t tokenRecord) error {
 	body, err := json.Marshal(t)
 	if err == nil {
-		_, err = f.router.Call(ctx, u, askRemember, body)
+		_, err = f.router.OldCall(ctx, u, askRemember, body)
 	}
 	return err
 }

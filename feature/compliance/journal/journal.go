@@ -75,7 +75,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.register()
 	if f.messages != nil {
 		reg.Schedule(f.sending())
-		reg.OnCallNode(askStatus, f.answerStatus)
+		reg.OldOnCallNode(askStatus, f.answerStatus)
 	}
 	return nil
 }

@@ -76,7 +76,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for id, answer := range f.router.CallNodes(ctx, askStatus, nil) { // order: one node answers
+	for id, answer := range f.router.OldCallNodes(ctx, askStatus, nil) { // order: one node answers
 		var job jobStatus
 		if json.Unmarshal(answer, &job) == nil {
 			node, _ := cluster.NodeByID(f.control, id)

@@ -76,7 +76,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	defer cancel()
 	lag := f.lag()
 	out := &Status{Blocking: f.live.Bool(setBlocking), LagSeconds: int64(lag.Seconds()), Percent: 100}
-	for id, answer := range f.router.CallNodes(ctx, askStatus, nil) { // order: one node answers
+	for id, answer := range f.router.OldCallNodes(ctx, askStatus, nil) { // order: one node answers
 		var job jobStatus
 		if json.Unmarshal(answer, &job) == nil {
 			node, _ := cluster.NodeByID(f.control, id)

@@ -80,7 +80,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return "search"
 	})
 	scope := reg.Serve(router.ServiceDomain{Name: "search", Serves: serves, Domains: domains})
-	reg.Identity(scope, "directory", "user", "User directory")
+	reg.Describe(scope, router.Description{Identity: router.Identity{Category: "directory", Type: "user", Name: "User directory"}})
 	reg.HandleIQ(scope, stanza.NSSearch, "query", f.handle)
 	reg.HandleIQ(scope, nsNames, "names", f.handleNames)
 	reg.Advertise(scope, stanza.NSSearch)

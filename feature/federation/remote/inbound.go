@@ -58,7 +58,7 @@ func (f *Feature) ReceiveOnce(ctx context.Context, ps []*stanza.Packet, ids []ro
 		}
 		body = wire.AppendText(body, stanza.AppendBinary(nil, p))
 	}
-	answer, err := f.r.CallWithRetryFlag(ctx, from, askReceiveAll, func(lost bool) []byte {
+	answer, err := f.r.OldCallWithRetryFlag(ctx, from, askReceiveAll, func(lost bool) []byte {
 		first := byte(0)
 		if again || lost {
 			first = flagAgain

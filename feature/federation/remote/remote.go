@@ -99,13 +99,13 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return nil // nothing could be queued
 	}
 	reg.Serve(router.ServiceDomain{Name: "remote", Transport: f.transportOf, Domains: f.domains, Receive: f.sendTransient, Enqueue: f.enqueue, Leave: f.leave})
-	reg.OnCall(askReceiveAll, f.receivedAll)
+	reg.OldOnCall(askReceiveAll, f.receivedAll)
 	reg.Watch(message.Messages, f.queued)
 	reg.Watch(user.MoveTable, f.moveEnded)
 	reg.Watch(user.RenameTable, f.moveEnded)
 	reg.OnRehome(f.wakeAll)
-	reg.OnCallNode(askWake, func([]byte) []byte { f.wakeAll(); return nil })
-	reg.OnCallNode(askRetry, f.retry)
+	reg.OldOnCallNode(askWake, func([]byte) []byte { f.wakeAll(); return nil })
+	reg.OldOnCallNode(askRetry, f.retry)
 	reg.Schedule(router.Job{Name: "federation", Every: sweepInterval, Step: f.sweep})
 	f.followRestore(reg)
 	return nil
@@ -192,7 +192,7 @@ func (f *Feature) EachQueue(fn func(owner jid.JID, stanzas int)) {
 func (f *Feature) Reachable(domain string) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	f.r.CallNodes(ctx, askRetry, []byte(domain))
+	f.r.OldCallNodes(ctx, askRetry, []byte(domain))
 }
 
 func (f *Feature) retry(body []byte) []byte {
@@ -270,7 +270,7 @@ const sweepInterval = time.Minute
 
 // sweep finds queues that nobody works on: their node was too busy, or the settings have changed.
 func (f *Feature) sweep(ctx context.Context) (bool, error) {
-	f.r.CallNodes(ctx, askWake, nil)
+	f.r.OldCallNodes(ctx, askWake, nil)
 	return false, f.expireUnroutable(ctx)
 }
 

@@ -37,7 +37,7 @@ func (f *Feature) withholds(t *router.Transport) bool {
 
 // followRestore resumes the queues when a restore is confirmed, and makes up for the presence that was withheld.
 func (f *Feature) followRestore(reg *router.Registry) {
-	reg.OnCall(askNothing, func(_ *router.Ctx, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
+	reg.OldOnCall(askNothing, func(_ *router.Ctx, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
 
 	var due atomic.Bool
 	wake := jobs.NewSignal()
@@ -61,7 +61,7 @@ func (f *Feature) followRestore(reg *router.Registry) {
 func (f *Feature) awaitConfirmation(ctx context.Context, to jid.JID) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, _ = f.r.CallWhenCurrent(ctx, to, askNothing, nil) // after a failure, the user's next presence makes up for it
+	_, _ = f.r.OldCallWhenCurrent(ctx, to, askNothing, nil) // after a failure, the user's next presence makes up for it
 }
 
 // exchangePresence probes the federated contacts of this node's online users, and sends them those users' presence.

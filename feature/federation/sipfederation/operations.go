@@ -63,7 +63,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	ctx, cancel := context.WithTimeout(ctx, statusTime)
 	defer cancel()
 	out := &Status{Domains: []sipdomain.Status{}}
-	for _, answer := range f.r.CallNodes(ctx, askStatus, nil) { // order: sorted below
+	for _, answer := range f.r.OldCallNodes(ctx, askStatus, nil) { // order: sorted below
 		var part []sipdomain.Status
 		if json.Unmarshal(answer, &part) == nil {
 			out.Domains = append(out.Domains, part...)

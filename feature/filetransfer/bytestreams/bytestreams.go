@@ -93,10 +93,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return "proxy"
 	})
 	scope := reg.Serve(router.ServiceDomain{Name: "bytestreams", Serves: serves, Domains: domains})
-	reg.Identity(scope, "proxy", "bytestreams", "File transfer proxy")
+	reg.Describe(scope, router.Description{Identity: router.Identity{Category: "proxy", Type: "bytestreams", Name: "File transfer proxy"}})
 	reg.Advertise(scope, namespace)
 	reg.HandleIQ(scope, namespace, "query", f.handle)
-	reg.OnCallNode(question, f.activate)
+	reg.OldOnCallNode(question, f.activate)
 	return nil
 }
 
@@ -155,7 +155,7 @@ func (f *Feature) askAll(iq *stanza.Packet, name string) {
 	defer panics.Recover(f.r.Logger(), "bytestream_panicked", nil)
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	for _, answer := range f.r.CallNodes(ctx, question, []byte(name)) { // order: one of them has the stream at most
+	for _, answer := range f.r.OldCallNodes(ctx, question, []byte(name)) { // order: one of them has the stream at most
 		if string(answer) == "joined" {
 			f.r.RoutePacket(iq.Result(nil))
 			return

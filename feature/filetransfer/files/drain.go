@@ -109,7 +109,7 @@ func (f *Feature) announceDrain(ctx context.Context, node uint32, draining bool)
 	defer cancel()
 	body, _ := json.Marshal(drainNotice{node, draining}) // a number and a flag
 	f.answerDrain(body)
-	f.r.CallNodes(ctx, drainQuery, body)
+	f.r.OldCallNodes(ctx, drainQuery, body)
 }
 
 // Drain returns nil when a node can be removed without losing a file. It starts a drain, or joins the one that is running.

@@ -133,7 +133,7 @@ func (f *Feature) freshCensus(ctx context.Context) *census {
 func (f *Feature) recount(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	f.r.CallNodes(ctx, censusQuery, nil)
+	f.r.OldCallNodes(ctx, censusQuery, nil)
 }
 
 func (f *Feature) answerCensus([]byte) []byte {
@@ -165,7 +165,7 @@ func (f *Feature) takeCensus(ctx context.Context) *census {
 	lacking, badObjects := map[string][]uint32{}, map[string]bool{}
 	asking, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for node, body := range f.r.CallNodes(asking, reportQuery, nil) {
+	for node, body := range f.r.OldCallNodes(asking, reportQuery, nil) {
 		var report nodeReport
 		if json.Unmarshal(body, &report) != nil {
 			continue
@@ -375,7 +375,7 @@ func (f *Feature) opVerify(ctx context.Context, in *VerifyRequest) (*Verified, e
 func (f *Feature) startScrub(ctx context.Context) *Verified {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	started, l := f.r.CallNodes(ctx, scrubQuery, nil), f.layout(0)
+	started, l := f.r.OldCallNodes(ctx, scrubQuery, nil), f.layout(0)
 	out := &Verified{Text: textFilesScrubStarted.Text()}
 	for _, id := range slices.Sorted(maps.Keys(l.nodes)) {
 		result := "started"

@@ -184,7 +184,7 @@ func (f *Feature) name(events []state.Event) {
 	defer cancel()
 	question, _ := json.Marshal(from) // texts
 	there := map[string][]string{}
-	for _, answer := range f.r.CallNodes(ctx, whoseQuery, question) { // order: the names are sorted
+	for _, answer := range f.r.OldCallNodes(ctx, whoseQuery, question) { // order: the names are sorted
 		var some map[string][]string
 		if json.Unmarshal(answer, &some) == nil {
 			for at, users := range some { // order: likewise

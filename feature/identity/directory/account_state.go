@@ -110,7 +110,7 @@ const callUnknown = "directory.unknown"
 func (f *Feature) shareUnknown(ctx context.Context, problem string) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	f.router.CallNodes(ctx, callUnknown, []byte(problem)) // if it is lost, the next scheduled poll sets the alarm
+	f.router.OldCallNodes(ctx, callUnknown, []byte(problem)) // if it is lost, the next scheduled poll sets the alarm
 }
 
 func (f *Feature) answerUnknown(problem []byte) []byte {

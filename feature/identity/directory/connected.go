@@ -31,7 +31,7 @@ func (f *Feature) scheduledScope(ctx context.Context) pollScope {
 	ctx, cancel := context.WithTimeout(ctx, sessionsTimeout)
 	defer cancel()
 	connected := map[string]bool{}
-	for _, answer := range f.router.CallNodes(ctx, callSessions, nil) {
+	for _, answer := range f.router.OldCallNodes(ctx, callSessions, nil) {
 		for name := range strings.FieldsSeq(string(answer)) {
 			connected[name] = true
 		}

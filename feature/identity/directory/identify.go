@@ -50,7 +50,7 @@ func (f *Feature) announceIDs(ctx context.Context, users map[jid.JID]user.User, 
 
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	f.router.CallNodes(ctx, callIDsWithheld, strconv.AppendBool(nil, withheld)) // the next poll repeats it
+	f.router.OldCallNodes(ctx, callIDsWithheld, strconv.AppendBool(nil, withheld)) // the next poll repeats it
 }
 
 func (f *Feature) answerIDsWithheld(body []byte) []byte {

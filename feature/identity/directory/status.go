@@ -69,7 +69,7 @@ func (f *Feature) reader(ctx context.Context, o *order) *Progress {
 	if o != nil {
 		body, _ = json.Marshal(o) // a flag
 	}
-	for _, answer := range f.router.CallNodes(ctx, askReading, body) {
+	for _, answer := range f.router.OldCallNodes(ctx, askReading, body) {
 		var p Progress
 		if len(answer) > 0 && json.Unmarshal(answer, &p) == nil {
 			return &p

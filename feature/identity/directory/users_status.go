@@ -130,7 +130,7 @@ func (f *Feature) answerUserSync(body []byte) []byte {
 func (f *Feature) callUserSync(ctx context.Context, body []byte) *UserStatus {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.router.CallNodes(ctx, callUserSync, body) {
+	for _, answer := range f.router.OldCallNodes(ctx, callUserSync, body) {
 		if out := new(UserStatus); json.Unmarshal(answer, out) == nil {
 			return out
 		}

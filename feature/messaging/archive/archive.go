@@ -69,13 +69,13 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	reg.Advertise(router.Account, stanza.NSRSM)
 	reg.Pipeline.Rewrite.Add(authorship.FromUser)
-	reg.AddBoundElement(func(user jid.JID) []byte {
+	reg.Parts.Bound = func(user jid.JID) []byte {
 		if f.external != nil && f.external.Continues(reg.Router().Messages(), user.String()) {
 			return nil // a login must not wait for the external archive
 		}
 		first, last, ok := message.Ends(reg.Router().Messages(), user.String())
 		return ends(user.String(), first, last, ok)
-	})
+	}
 	return nil
 }
 

@@ -68,7 +68,7 @@ func (f *Feature) call(ctx context.Context, account jid.JID, s submission) (stri
 	body, _ := json.Marshal(s) // cannot fail
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	reply, err := f.r.Call(ctx, account, callSend, body)
+	reply, err := f.r.OldCall(ctx, account, callSend, body)
 	if fault.Is(err, fault.Timeout) {
 		err = refusal(fault.Unavailable, "the cluster did not confirm the message in time; try again with the same idempotency key")
 	}

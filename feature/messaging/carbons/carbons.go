@@ -35,10 +35,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.HandleIQ(router.Account, stanza.NSCarbons, "disable", turn(false))
 	reg.Advertise(router.Domain, stanza.NSCarbons)
 	reg.Advertise(router.Account, stanza.NSCarbons)
-	reg.EnableAtBind(router.FeatureRequest{Space: stanza.NSCarbons, Local: "enable"}, router.Attr{Key: mark, Value: "on"})
+	reg.Parts.AtBind = map[router.FeatureRequest]router.Attr{{Space: stanza.NSCarbons, Local: "enable"}: {Key: mark, Value: "on"}}
 	reg.Pipeline.Sent.Add(sent)
 	reg.Pipeline.Delivered.Add(received)
-	reg.SetCopier(f)
+	reg.Parts.Copier = f
 	return nil
 }
 

@@ -45,7 +45,7 @@ type notification struct {
 // notify returns once the message is committed or refused.
 func (f *Feature) notify(ctx context.Context, d state.Duty, n notification) error {
 	body, _ := json.Marshal(n) // texts
-	_, err := f.r.Call(ctx, d.JID, callNotify, body)
+	_, err := f.r.OldCall(ctx, d.JID, callNotify, body)
 	return err
 }
 

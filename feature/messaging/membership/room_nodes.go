@@ -74,7 +74,7 @@ func (f *Feature) awaitNode(ctx context.Context, node uint32, index uint64) erro
 	defer cancel()
 
 	for {
-		reply, err := f.r.CallNode(ctx, node, methodApplied, nil)
+		reply, err := f.r.OldCallNode(ctx, node, methodApplied, nil)
 		if err == nil && len(reply) == 8 && binary.BigEndian.Uint64(reply) >= index {
 			return nil
 		}

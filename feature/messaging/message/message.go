@@ -76,10 +76,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return nil // no message log: all messages are live
 	}
 	f.taken = newCollector(f.r.MessageLog().Propose)
-	reg.SetMessageStore(f)
-	reg.SetRecorder(recorder{f.taken, f.r.Messages()})
-	reg.NumberCopies(copyNumber)
-	reg.OnCall(askUndeliverable, f.onUndeliverable)
+	reg.Parts.MessageStore = f
+	reg.Parts.Recorder = recorder{f.taken, f.r.Messages()}
+	reg.Parts.CopyNumber = copyNumber
+	reg.OldOnCall(askUndeliverable, f.onUndeliverable)
 	reg.Pipeline.Rejected.Add(f.rejected)
 	reg.OnUnbind(f.ended)
 	reg.Watch(state.Sessions, f.recordChanged)

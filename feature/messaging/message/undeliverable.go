@@ -32,7 +32,7 @@ type rejectionsKey struct{}
 // there are none, or all have rejected it, it bounces with why and leaves the offline queue. It stays in the archive.
 func (f *Feature) Undeliverable(ctx context.Context, s *router.Session, p *stanza.Packet, why *stanza.Error) error {
 	b := wire.AppendText(wire.AppendText(wire.AppendUint64(nil, s.ID()), string(why.Condition)), why.Text)
-	_, err := f.r.Call(ctx, s.JID(), askUndeliverable, stanza.AppendBinary(b, p))
+	_, err := f.r.OldCall(ctx, s.JID(), askUndeliverable, stanza.AppendBinary(b, p))
 	return err
 }
 

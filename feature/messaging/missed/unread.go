@@ -52,7 +52,7 @@ func (f *Feature) unread(ctx context.Context, u jid.JID, since time.Time) (all [
 	defer cancel()
 
 	request, _ := since.MarshalText() // its year has four digits
-	answer, err := f.r.Call(ctx, u, callUnread, request)
+	answer, err := f.r.OldCall(ctx, u, callUnread, request)
 	if err != nil {
 		return nil, err
 	}

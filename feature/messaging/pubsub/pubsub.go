@@ -78,9 +78,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		for _, a := range append([]string{"owner"}, abilities...) {
 			reg.Advertise(scope, stanza.NSPubSub+"#"+a)
 		}
-		reg.Identity(scope, "pubsub", "pep", "")
+		reg.Describe(scope, router.Description{Identity: router.Identity{Category: "pubsub", Type: "pep"}})
 	}
-	reg.DiscoItem(router.Account, nodeItems)
+	reg.Describe(router.Account, router.Description{Items: nodeItems})
 	reg.Pipeline.Observe.Add(f.answered)
 	reg.Pipeline.Observe.Add(f.directedAnswered)
 	reg.Pipeline.Take.Add(f.decided)

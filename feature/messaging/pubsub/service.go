@@ -62,7 +62,7 @@ func (f *Feature) setupService(reg *router.Registry) {
 	scope := reg.Serve(router.ServiceDomain{Name: "pubsub", Serves: f.serves, Receive: f.receive, Leave: abandon, Domains: func() []string {
 		return slices.DeleteFunc(domains(), func(d string) bool { return !f.serves(d) })
 	}})
-	reg.Identity(scope, "pubsub", "service", "Publish-subscribe")
+	reg.Describe(scope, router.Description{Identity: router.Identity{Category: "pubsub", Type: "service", Name: "Publish-subscribe"}})
 	reg.Advertise(scope, stanza.NSPubSub, stanza.NSRSM, stanza.NSPing)
 	for _, a := range slices.Concat(abilities, serviceAbilities) {
 		if !slices.Contains(pepAbilities, a) {
@@ -72,7 +72,7 @@ func (f *Feature) setupService(reg *router.Registry) {
 	reg.HandleIQ(scope, stanza.NSPubSub, "pubsub", f.enqueue)
 	reg.HandleIQ(scope, stanza.NSPubSubOwner, "pubsub", f.enqueue)
 	reg.HandleIQ(scope, stanza.NSPing, "ping", func(c *router.Ctx, iq *stanza.Packet) { c.Reply(iq.Result(nil)) })
-	reg.DiscoPager(scope, f.serviceNodes)
+	reg.Describe(scope, router.Description{Pager: f.serviceNodes})
 	reg.Watch(state.People, f.arrivedInService)
 }
 

@@ -67,7 +67,7 @@ type backlog struct {
 func (f *Feature) setupPeers(reg *router.Registry) {
 	f.backlogs.all = map[string]*backlog{}
 	f.peers.Handle(methodRooms, f.takeReports)
-	reg.OnCallNode(methodRooms, f.notifyReported)
+	reg.OldOnCallNode(methodRooms, f.notifyReported)
 }
 
 // reportToPeers queues a message of a room on this node for the clusters of its members.
@@ -157,7 +157,7 @@ func (f *Feature) takeReports(ctx context.Context, peerID string, body []byte) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	f.r.CallNodes(ctx, methodRooms, body)
+	f.r.OldCallNodes(ctx, methodRooms, body)
 	return nil, nil
 }
 

@@ -115,9 +115,9 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	for _, scope := range []router.Scope{router.Account, router.Domain} { // some clients look only at the domain
 		reg.Advertise(scope, stanza.NSPush)
 	}
-	reg.OnCallNode(askAsleep, f.asleepHere)
-	reg.OnCallNode(askReply, f.takeReply)
-	reg.OnDomainReply(f.forwardReply)
+	reg.OldOnCallNode(askAsleep, f.asleepHere)
+	reg.OldOnCallNode(askReply, f.takeReply)
+	reg.Parts.DomainReply = f.forwardReply
 	reg.Pipeline.Intercept.Add(f.answered)
 	f.setupPeers(reg)
 	f.gate = alert.NewGate(reg, f.asleep, f.handOver)
@@ -339,7 +339,7 @@ const askAsleep = "push.asleep"
 func (f *Feature) asleep(ctx context.Context, node uint32, session uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := f.r.CallNode(ctx, node, askAsleep, binary.BigEndian.AppendUint64(nil, session))
+	answer, err := f.r.OldCallNode(ctx, node, askAsleep, binary.BigEndian.AppendUint64(nil, session))
 	return err != nil || len(answer) > 0
 }
 

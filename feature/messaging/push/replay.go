@@ -83,7 +83,7 @@ func (f *Feature) setupReplay(reg *router.Registry) {
 	}
 	reg.OnReload(request)
 	reg.OnRehome(request)
-	reg.OnCallNode(askReplay, func([]byte) []byte { request(); return nil })
+	reg.OldOnCallNode(askReplay, func([]byte) []byte { request(); return nil })
 	reg.OnBind(f.replayJoined)
 	reg.OnStop(func(context.Context) {
 		mu.Lock()
@@ -98,7 +98,7 @@ func (f *Feature) handOver(user jid.JID) {
 	if home, ok := f.r.HomeOf(user); ok {
 		ctx, cancel := context.WithTimeout(context.Background(), askTime)
 		defer cancel()
-		_, _ = f.r.CallNode(ctx, home.Node, askReplay, nil) // if that node is down, its successor replays
+		_, _ = f.r.OldCallNode(ctx, home.Node, askReplay, nil) // if that node is down, its successor replays
 	}
 }
 

@@ -63,7 +63,7 @@ func (f *Feature) forwardReply(p *stanza.Packet) {
 		defer f.forwarding.Add(-1)
 		ctx, cancel := context.WithTimeout(context.Background(), askTime)
 		defer cancel()
-		_, _ = f.r.CallNode(ctx, uint32(node), askReply, body) // on failure the request times out
+		_, _ = f.r.OldCallNode(ctx, uint32(node), askReply, body) // on failure the request times out
 	}()
 }
 

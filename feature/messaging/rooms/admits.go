@@ -12,7 +12,7 @@ const askAdmits = "rooms.admits"
 
 // Admits reports whether a user could join a room with a password, and may read it without joining.
 func (f *Feature) Admits(ctx context.Context, room, who jid.JID, password string) (join, read bool, err error) {
-	answer, err := f.r.Call(ctx, room, askAdmits, []byte(who.Bare().String()+" "+password))
+	answer, err := f.r.OldCall(ctx, room, askAdmits, []byte(who.Bare().String()+" "+password))
 	return err == nil && len(answer) > 0, err == nil && string(answer) == "read", err
 }
 

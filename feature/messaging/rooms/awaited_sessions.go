@@ -61,7 +61,6 @@ func (a *awaitedSessions) watch(reg *router.Registry) {
 		}
 	})
 	reg.OnReload(a.byID.Clear)
-	reg.OnReloadMessages(a.byID.Clear)
 }
 
 func (a *awaitedSessions) get(r *router.Router, id uint64) awaitedSession {

@@ -184,7 +184,7 @@ func (r *room) tellBackup(c *router.Ctx) {
 	c.Async(func(ctx context.Context) error {
 		for _, part := range parts {
 			body, _ := json.Marshal(part) // texts and numbers
-			answer, err := r.f.r.CallNode(ctx, node.id, askCopy, body)
+			answer, err := r.f.r.OldCallNode(ctx, node.id, askCopy, body)
 			if err != nil {
 				return err
 			}
@@ -220,7 +220,7 @@ func (r *room) dropOtherCopies(c *router.Ctx) {
 
 		body, _ := json.Marshal(update{Room: r.jid.String(), Begin: true}) // texts
 		c.Async(func(ctx context.Context) error {
-			_, err := r.f.r.CallNode(ctx, node, askCopy, body)
+			_, err := r.f.r.OldCallNode(ctx, node, askCopy, body)
 			return err
 		}, func(*router.Ctx, error) {}) // if the node has stopped, its copy is gone
 	}
@@ -323,7 +323,7 @@ func (f *Feature) expireHandover(r *room) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), gatherTime)
 	defer cancel()
-	_, err := f.r.Call(ctx, r.jid, askShow, nil) // answered after the room has gathered the copies
+	_, err := f.r.OldCall(ctx, r.jid, askShow, nil) // answered after the room has gathered the copies
 
 	f.mu.Lock()
 	defer f.mu.Unlock()

@@ -33,7 +33,7 @@ func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
 
 // answerCompliance lets a search find the rooms of an occupant whose join is not in the record.
 func (f *Feature) answerCompliance(reg *router.Registry) {
-	reg.OnCallNode(compliance.AskRooms, func(body []byte) (lines []byte) {
+	reg.OldOnCallNode(compliance.AskRooms, func(body []byte) (lines []byte) {
 		who, _ := jid.Parse(string(body)) // the zero JID is in no room
 		f.mu.Lock()
 		defer f.mu.Unlock()

@@ -146,7 +146,7 @@ func (f *Feature) create(ctx context.Context, ch state.Change) error {
 	if message.MayHaveMessages(f.r.Messages(), ch.Room.String()) {
 		wait, cancel := context.WithTimeout(ctx, cleanTime)
 		defer cancel()
-		if _, err := f.r.Call(wait, ch.Room, askClean, nil); err != nil {
+		if _, err := f.r.OldCall(wait, ch.Room, askClean, nil); err != nil {
 			return err
 		}
 	}

@@ -36,10 +36,10 @@ type conversation struct {
 }
 
 func (f *Feature) setupConversations(reg *router.Registry) {
-	reg.OnCall(askStart, f.takeStart)
-	reg.OnCall(askQuestion, f.asked(f.takeQuestion))
-	reg.OnCall(askDone, f.takeDone)
-	reg.OnCall(askEscalated, f.takeEscalated)
+	reg.OldOnCall(askStart, f.takeStart)
+	reg.OldOnCall(askQuestion, f.asked(f.takeQuestion))
+	reg.OldOnCall(askDone, f.takeDone)
+	reg.OldOnCall(askEscalated, f.takeEscalated)
 	reg.Watch(groups.Members, f.holderChanged)
 }
 
@@ -64,7 +64,7 @@ func (f *Feature) StartConversation(ctx context.Context, d duties.Duty, asker ji
 	if exists {
 		return room, nil
 	}
-	_, err := f.r.Call(ctx, room, askStart, []byte(asker.String()))
+	_, err := f.r.OldCall(ctx, room, askStart, []byte(asker.String()))
 	return room, err
 }
 
@@ -279,7 +279,7 @@ func (f *Feature) holderChanged(ch fsm.Change) {
 // CloseConversation marks a conversation as done for a holder. seen is the archive ID of the last message that the
 // holder has; without one, the holder must have answered the last question.
 func (f *Feature) CloseConversation(ctx context.Context, room, holder jid.JID, seen string) error {
-	_, err := f.r.Call(ctx, room, askDone, []byte(holder.String()+" "+seen))
+	_, err := f.r.OldCall(ctx, room, askDone, []byte(holder.String()+" "+seen))
 	return err
 }
 

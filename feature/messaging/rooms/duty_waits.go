@@ -100,7 +100,7 @@ func (e Escalation) text() string {
 // NoteEscalation tells a conversation of an escalation, unless the wait has ended or has one already.
 func (f *Feature) NoteEscalation(ctx context.Context, room jid.JID, e Escalation) error {
 	body, _ := json.Marshal(e) // numbers and booleans
-	_, err := f.r.Call(ctx, room, askEscalated, body)
+	_, err := f.r.OldCall(ctx, room, askEscalated, body)
 	return err
 }
 

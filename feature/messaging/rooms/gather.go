@@ -22,7 +22,9 @@ const (
 
 // gather asks the nodes about a room.
 func (f *Feature) gather(ctx context.Context, room jid.JID) map[uint32]present {
-	ask := func(ctx context.Context) map[uint32][]byte { return f.r.CallNodes(ctx, askHere, []byte(room.String())) }
+	ask := func(ctx context.Context) map[uint32][]byte {
+		return f.r.OldCallNodes(ctx, askHere, []byte(room.String()))
+	}
 	return gatherFrom(ctx, ask, f.reachableNodes)
 }
 

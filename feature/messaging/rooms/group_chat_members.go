@@ -125,7 +125,7 @@ func (f *Feature) noticeEnded(room, who jid.JID, err error) {
 // reportAdded has a group chat announce a member whom an administrator has added.
 func (f *Feature) reportAdded(ctx context.Context, room, who jid.JID) {
 	if state.IsGroupChat(f.r.State(), room) {
-		_, err := f.r.Call(ctx, room, askAdded, []byte(who.String()))
+		_, err := f.r.OldCall(ctx, room, askAdded, []byte(who.String()))
 		f.noticeEnded(room, who, err)
 	}
 }

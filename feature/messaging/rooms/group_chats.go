@@ -97,7 +97,7 @@ func (f *Feature) expireGroupChats(ctx context.Context) (_ bool, failed error) {
 		}
 		empty, err := f.archive.IsEmpty(ctx, f.r.Messages(), room)
 		if err == nil && empty {
-			_, err = f.r.Call(ctx, room, askExpire, nil)
+			_, err = f.r.OldCall(ctx, room, askExpire, nil)
 		}
 		if err != nil {
 			failed = err

@@ -63,7 +63,6 @@ func (c *changedSessions) swap(next map[uint64]bool) map[uint64]bool {
 
 func (l *lostSessions) watch(reg *router.Registry) {
 	reg.Watch(message.Sessions, func(c fsm.Change) { l.changed.add(message.SessionID(c.Key)) })
-	reg.OnReloadMessages(func() { l.changed.swap(nil) })
 }
 
 // in returns a room's sessions whose node is down, and those of the unreported JIDs that are being resumed:

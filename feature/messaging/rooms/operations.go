@@ -62,7 +62,7 @@ func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	counts := map[string]int{}
-	for _, answer := range f.r.CallNodes(ctx, askCounts, nil) {
+	for _, answer := range f.r.OldCallNodes(ctx, askCounts, nil) {
 		_ = json.Unmarshal(answer, &counts) // a node that cannot say has none
 	}
 	limit := q.Limit
@@ -165,7 +165,7 @@ func (f *Feature) opOccupants(ctx context.Context, q *roomsapi.RoomName) (*rooms
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := f.r.Call(ctx, room, askShow, nil)
+	answer, err := f.r.OldCall(ctx, room, askShow, nil)
 	if err != nil {
 		return nil, err
 	}
@@ -229,7 +229,7 @@ func (f *Feature) change(ctx context.Context, ch state.Change) error {
 func (f *Feature) awaitRoom(ctx context.Context, room jid.JID) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, _ = f.r.CallWhenCurrent(ctx, room, askWake, nil) // the change is committed in any case
+	_, _ = f.r.OldCallWhenCurrent(ctx, room, askWake, nil) // the change is committed in any case
 }
 
 func (f *Feature) opDestroy(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.Done, error) {
@@ -239,7 +239,7 @@ func (f *Feature) opDestroy(ctx context.Context, q *roomsapi.RoomName) (*roomsap
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, err = f.r.Call(ctx, room, askEnd, operation.Delegate(ctx))
+	_, err = f.r.OldCall(ctx, room, askEnd, operation.Delegate(ctx))
 	return &roomsapi.Done{}, err
 }
 

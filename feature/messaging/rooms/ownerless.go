@@ -33,7 +33,7 @@ func (f *Feature) Ownerless(earlier bool) (ownerless.Content, error) {
 	erase := func(ctx context.Context) (failed error) {
 		for _, room := range found {
 			wait, cancel := context.WithTimeout(ctx, cleanTime)
-			_, err := f.r.Call(wait, room, askErase, nil)
+			_, err := f.r.OldCall(wait, room, askErase, nil)
 			cancel()
 			failed = cmp.Or(failed, err)
 		}

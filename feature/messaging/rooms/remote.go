@@ -32,7 +32,7 @@ func (f *Feature) TakeFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.
 	if about == askSay {
 		q.input = c.Transfer().ID // identifies a retransmission from a peer cluster
 	}
-	c.CallForRemote(p.To.Bare(), about, f.keyed(c, q).encode(), func(c *router.Ctx, _ []byte, err error) { done(c, 0, err) })
+	c.OldCallForRemote(p.To.Bare(), about, f.keyed(c, q).encode(), func(c *router.Ctx, _ []byte, err error) { done(c, 0, err) })
 	return true
 }
 

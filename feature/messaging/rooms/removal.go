@@ -60,7 +60,7 @@ func repeatNotices(c *router.Ctx, at *router.Attached) {
 func (f *Feature) noticeConfirmed(room, client jid.JID) {
 	ctx, cancel := context.WithTimeout(context.Background(), reportTime)
 	defer cancel()
-	_, _ = f.r.Call(ctx, client, askNoticed, []byte(room.WithResource(client.Resource).String())) // else the client may get it twice
+	_, _ = f.r.OldCall(ctx, client, askNoticed, []byte(room.WithResource(client.Resource).String())) // else the client may get it twice
 }
 
 // dropNotice answers askNoticed.

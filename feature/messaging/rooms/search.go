@@ -127,7 +127,7 @@ func (f *Feature) look(ctx context.Context, domain string, who jid.JID, w *wish)
 	ctx, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
 	users := map[string]int{}
-	for _, answer := range f.r.CallNodes(ctx, askCounts, nil) {
+	for _, answer := range f.r.OldCallNodes(ctx, askCounts, nil) {
 		_ = json.Unmarshal(answer, &users) // a node that cannot say has none
 	}
 	var all []found

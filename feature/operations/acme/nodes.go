@@ -40,7 +40,7 @@ func (f *Feature) answerNode(body []byte) []byte {
 func (f *Feature) askNodes(ctx context.Context, body []byte) (all []Node) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	replies := f.router.CallNodes(ctx, askNode, body)
+	replies := f.router.OldCallNodes(ctx, askNode, body)
 	for _, member := range cluster.Nodes(f.router.State()) {
 		if member.Witness {
 			continue

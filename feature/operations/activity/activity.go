@@ -58,7 +58,7 @@ func (*Feature) Name() string { return "activity" }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r, f.host = reg.Router(), router.Part[Host](reg.Env())
 	if f.host != nil {
-		reg.OnCallNode(askPage, f.answerPage)
+		reg.OldOnCallNode(askPage, f.answerPage)
 		reg.Schedule(router.Job{Name: "activity", Where: jobs.EveryNode, Every: sampleEvery, Delayed: true, Step: f.sampleSessions})
 	}
 	return nil
@@ -144,7 +144,7 @@ func (f *Feature) askNodes(ctx context.Context) Census {
 func (f *Feature) askNode(ctx context.Context, node uint32) (pages []page, complete bool) {
 	for after := ""; ; {
 		var p page
-		answer, err := f.r.CallNode(ctx, node, askPage, []byte(after))
+		answer, err := f.r.OldCallNode(ctx, node, askPage, []byte(after))
 		if err != nil || json.Unmarshal(answer, &p) != nil {
 			return pages, false
 		}

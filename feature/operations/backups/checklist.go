@@ -48,7 +48,7 @@ func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 		}
 	}
 
-	answers, verified := f.r.CallNodes(ctx, askVerified, nil), false
+	answers, verified := f.r.OldCallNodes(ctx, askVerified, nil), false
 	for _, n := range state.Scheduled(f.r.State()) {
 		var e evidence
 		if json.Unmarshal(answers[n.ID], &e) != nil {

@@ -52,7 +52,7 @@ func (f *Feature) answerActivity([]byte) []byte {
 func (f *Feature) anyNode(ctx context.Context, match func(a activity, own bool) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answers := f.r.CallNodes(ctx, askActivity, nil)
+	answers := f.r.OldCallNodes(ctx, askActivity, nil)
 	answers[f.r.Node()] = f.answerActivity(nil) // also while it is declared down
 	for node, answer := range answers {
 		var a activity

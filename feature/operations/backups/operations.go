@@ -82,7 +82,7 @@ func (f *Feature) answerList([]byte) []byte {
 func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.r.CallNodes(ctx, askList, nil) { // order: sorted below
+	for _, answer := range f.r.OldCallNodes(ctx, askList, nil) { // order: sorted below
 		var one backupfile.Folder
 		if len(answer) > 0 && json.Unmarshal(answer, &one) == nil {
 			all = append(all, one)
@@ -222,7 +222,7 @@ func (f *Feature) Check(ctx context.Context, node, name, passphrase string) erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := f.r.CallNode(ctx, n.ID, askCheck, body)
+	answer, err := f.r.OldCallNode(ctx, n.ID, askCheck, body)
 	if err != nil {
 		return err
 	}

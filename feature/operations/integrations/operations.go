@@ -41,7 +41,7 @@ func (f *Feature) resume(ctx context.Context, in *Resumption) (*Done, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	known, resumed := false, false
-	for _, answer := range f.router.CallNodes(ctx, askResume, []byte(strings.ToLower(in.System))) { // order: any
+	for _, answer := range f.router.OldCallNodes(ctx, askResume, []byte(strings.ToLower(in.System))) { // order: any
 		known, resumed = known || len(answer) > 0, resumed || string(answer) == "resumed"
 	}
 	switch {

@@ -95,7 +95,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 func (f *Feature) status(ctx context.Context, q *Query) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answers := f.router.CallNodes(ctx, askStatus, nil)
+	answers := f.router.OldCallNodes(ctx, askStatus, nil)
 	answers[f.router.Node()] = f.answerStatus(nil) // even if the cluster considers this node down
 	var rows []Server
 	var silent []string

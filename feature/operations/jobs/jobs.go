@@ -65,7 +65,7 @@ func (*Feature) Name() string { return "jobs" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
-	reg.OnCallNode(askStatus, f.answerStatus)
+	reg.OldOnCallNode(askStatus, f.answerStatus)
 	return nil
 }
 
@@ -190,7 +190,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 func (f *Feature) collect(ctx context.Context) (all []Job, silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answers := f.r.CallNodes(ctx, askStatus, nil)
+	answers := f.r.OldCallNodes(ctx, askStatus, nil)
 	answers[f.r.Node()] = f.answerStatus(nil) // even if the cluster considers this node down
 	for _, n := range cluster.Nodes(f.r.State()) {
 		var its []Job

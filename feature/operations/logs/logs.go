@@ -47,7 +47,7 @@ func (*Feature) Name() string { return "logs" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router, f.recent = reg.Router(), router.Part[*logging.Recent](reg.Env())
-	reg.OnCallNode(opSearch, f.answer)
+	reg.OldOnCallNode(opSearch, f.answer)
 	return nil
 }
 
@@ -86,7 +86,7 @@ func (f *Feature) search(ctx context.Context, in *logsapi.Query) (*logsapi.Resul
 		excerpts[i].node = n.Name
 		wg.Go(func() {
 			defer panics.Recover(f.router.Logger(), "log_search_panicked", nil)
-			answer, err := f.router.CallNode(ctx, n.ID, opSearch, body)
+			answer, err := f.router.OldCallNode(ctx, n.ID, opSearch, body)
 			excerpts[i].answered = err == nil && json.Unmarshal(answer, &excerpts[i]) == nil
 		})
 	}

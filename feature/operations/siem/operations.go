@@ -56,7 +56,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for id, answer := range f.router.CallNodes(ctx, askProblem, nil) {
+	for id, answer := range f.router.OldCallNodes(ctx, askProblem, nil) {
 		if json.Unmarshal(answer, &out.Problem) == nil {
 			node, _ := cluster.NodeByID(f.router.State(), id)
 			out.Node = node.Name

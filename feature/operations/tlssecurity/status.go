@@ -153,7 +153,7 @@ func (r *report) trim() {
 func (f *Feature) collect(ctx context.Context, request string) (all report) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answers := f.r.CallNodes(ctx, askStatus, []byte(request))
+	answers := f.r.OldCallNodes(ctx, askStatus, []byte(request))
 	if answers[f.r.Node()] == nil { // the cluster considers this node down
 		answers[f.r.Node()] = f.answerStatus([]byte(request))
 	}

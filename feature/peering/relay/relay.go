@@ -93,14 +93,14 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	if f.r.MessageLog() == nil {
 		return nil // nothing could be queued
 	}
-	reg.UsePeers(router.Peers{
+	reg.Parts.Peers = router.Peers{
 		IsService: func(domain string) bool { _, ok := f.aliasOwner(domain); return ok },
 		Name:      func(j jid.JID) string { peer, _ := f.route(j); return peer.Name },
 		Items:     f.roomItems,
-	})
-	reg.OnCall(askJoined, f.joined)
-	reg.OnCall(askLeft, f.left)
-	reg.OnCallNode(askResync, func(peer []byte) []byte { f.scheduleResync(string(peer)); return nil })
+	}
+	reg.OldOnCall(askJoined, f.joined)
+	reg.OldOnCall(askLeft, f.left)
+	reg.OldOnCallNode(askResync, func(peer []byte) []byte { f.scheduleResync(string(peer)); return nil })
 	reg.OnRehome(f.rehomed)
 	reg.OnStop(f.stopped)
 	f.mesh.HandleStream(protocol, f.serve)

@@ -72,7 +72,7 @@ func (f *Feature) resyncBoth(l *link) {
 func (f *Feature) resyncCluster(peerID string) {
 	ctx, cancel := context.WithTimeout(f.ctx, askTimeout)
 	defer cancel()
-	f.r.CallNodes(ctx, askResync, []byte(peerID)) // a node that does not answer is about to fail, which is a trigger too
+	f.r.OldCallNodes(ctx, askResync, []byte(peerID)) // a node that does not answer is about to fail, which is a trigger too
 }
 
 // rehomed runs on every node after one has failed or started.

@@ -194,7 +194,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.router.CallNodes(ctx, askWatch, nil) { // order: one of them reads
+	for _, answer := range f.router.OldCallNodes(ctx, askWatch, nil) { // order: one of them reads
 		var s Status
 		if len(answer) > 0 && json.Unmarshal(answer, &s) == nil {
 			return &s, nil

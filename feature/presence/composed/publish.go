@@ -172,7 +172,7 @@ func (f *Feature) ask(ctx context.Context, u jid.JID, c change) error {
 	if err != nil {
 		return fault.Wrap(err, fault.Internal, "presence.publish", u.String())
 	}
-	_, err = f.router.Call(ctx, u, askPublish, body)
+	_, err = f.router.OldCall(ctx, u, askPublish, body)
 	return err
 }
 

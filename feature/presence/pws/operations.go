@@ -125,7 +125,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	for _, answer := range f.router.CallNodes(ctx, askFailures, nil) {
+	for _, answer := range f.router.OldCallNodes(ctx, askFailures, nil) {
 		var failures []failure
 		_ = json.Unmarshal(answer, &failures) // written by localFailures
 		for _, e := range failures {

@@ -67,8 +67,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRevoke(f.revoked)
 	reg.OnReload(n.reload)
 	reg.OnRehome(n.reload)
-	reg.OnCall(askRead, n.read)
-	reg.OnCallNode(askFailures, f.callbacks.localFailures)
+	reg.OldOnCall(askRead, n.read)
+	reg.OldOnCallNode(askFailures, f.callbacks.localFailures)
 	reg.Schedule(router.Job{Name: "pws-expiry", Every: expiryInterval, Delayed: true, Step: f.expire})
 	return nil
 }

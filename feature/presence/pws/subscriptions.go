@@ -108,7 +108,7 @@ func (f *Feature) Read(ctx context.Context, s pwsapi.Session, id uint32) (all []
 	if err != nil {
 		return nil, err
 	}
-	answer, err := f.router.Call(ctx, s.User, askRead, []byte(state.SubscriptionKey(row.Application, row.User, id)))
+	answer, err := f.router.OldCall(ctx, s.User, askRead, []byte(state.SubscriptionKey(row.Application, row.User, id)))
 	if err != nil {
 		return nil, err
 	}

@@ -79,12 +79,12 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	f.router.Soft().OnChange(f.rowChanged)
-	reg.OnCall(askAdmit, f.answerAdmit)
-	reg.OnCallNode(askCommand, f.answerCommand)
-	reg.OnCallNode(askReply, f.replies.receive)
-	reg.OnCallNode(askStatus, f.answerStatus)
+	reg.OldOnCall(askAdmit, f.answerAdmit)
+	reg.OldOnCallNode(askCommand, f.answerCommand)
+	reg.OldOnCallNode(askReply, f.replies.receive)
+	reg.OldOnCallNode(askStatus, f.answerStatus)
 	reg.OnRevoke(f.revoked)
-	reg.OnTerminate(f.endSessions)
+	reg.Parts.Terminated = f.endSessions
 	reg.Watch(config.SettingTable, func(c fsm.Change) {
 		if dialplan.RulesChanged(c) {
 			f.dialPlanChanged()

@@ -57,7 +57,7 @@ func (f *Feature) runAt(ctx context.Context, node uint32, c csta.Command) error 
 	f.replies.waiting.Store(id, result)
 	defer f.replies.waiting.Delete(id)
 	body, _ := json.Marshal(forwarded{id, f.router.Node(), c}) // strings and numbers
-	if _, err := f.router.CallNode(ctx, node, askCommand, body); err != nil {
+	if _, err := f.router.OldCallNode(ctx, node, askCommand, body); err != nil {
 		return err
 	}
 	select {
@@ -86,8 +86,8 @@ func (f *Feature) answerCommand(body []byte) []byte {
 				out.Reason = e.Reason
 			}
 		}
-		body, _ := json.Marshal(out)                           // strings and numbers
-		_, _ = f.router.CallNode(ctx, in.From, askReply, body) // the sender times out
+		body, _ := json.Marshal(out)                              // strings and numbers
+		_, _ = f.router.OldCallNode(ctx, in.From, askReply, body) // the sender times out
 	}()
 	return nil
 }

@@ -243,7 +243,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	for id, answer := range f.router.CallNodes(ctx, askStatus, nil) {
+	for id, answer := range f.router.OldCallNodes(ctx, askStatus, nil) {
 		var one NodeStatus
 		if n, ok := cluster.NodeByID(f.router.State(), id); ok && json.Unmarshal(answer, &one) == nil {
 			one.Node = n.Name

@@ -75,7 +75,7 @@ func (f *Feature) admit(ctx context.Context, service csta.Service, u jid.JID, li
 	if err != nil {
 		return "", csta.Error(fault.BadRequest, csta.InvalidDestination, err.Error())
 	}
-	_, err = f.router.Call(ctx, u, askAdmit, nil)
+	_, err = f.router.OldCall(ctx, u, askAdmit, nil)
 	if err != nil {
 		if fault.Is(err, fault.Overloaded) {
 			f.refused.Add(1)

@@ -29,7 +29,7 @@ func (f *Feature) hangUp(ctx context.Context, call *state.Call, from, to *state.
 	}
 	if !f.r.IsLocal(recipient) {
 		f.r.RoutePacket(p)
-	} else if _, err := f.r.Call(ctx, recipient.Bare(), rpcDeliver, stanza.AppendBinary(nil, p)); err != nil && f.r.IsUser(recipient.Bare()) {
+	} else if _, err := f.r.OldCall(ctx, recipient.Bare(), rpcDeliver, stanza.AppendBinary(nil, p)); err != nil && f.r.IsUser(recipient.Bare()) {
 		f.r.Logger().Warn("call_hangup_failed", "user", recipient, "error", err)
 	}
 }

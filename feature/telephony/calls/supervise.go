@@ -147,7 +147,7 @@ func (s *supervisor) findAbsent(ctx context.Context, all []*state.Call) {
 					continue
 				}
 				run(func(ctx context.Context) {
-					if found, _ := s.r.Call(ctx, u.Bare(), rpcAttached, append(binary.BigEndian.AppendUint64(nil, p.Session), u.Resource...)); len(found) > 0 {
+					if found, _ := s.r.OldCall(ctx, u.Bare(), rpcAttached, append(binary.BigEndian.AppendUint64(nil, p.Session), u.Resource...)); len(found) > 0 {
 						return
 					}
 					since, known := s.absent[deviceOf(p)]

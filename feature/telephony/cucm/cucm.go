@@ -144,10 +144,10 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
-	reg.OnCallNode(askProgress, f.tellProgress)
+	reg.OldOnCallNode(askProgress, f.tellProgress)
 	f.watchDND(reg)
-	reg.OnCallNode(askReused, f.pendingClaims)
-	reg.OnCallNode(askWake, func(body []byte) []byte { return f.wakeUp(len(body) > 0) })
+	reg.OldOnCallNode(askReused, f.pendingClaims)
+	reg.OldOnCallNode(askWake, func(body []byte) []byte { return f.wakeUp(len(body) > 0) })
 	if f.cm = router.Part[CallManager](reg.Env()); f.cm != nil {
 		reg.Schedule(router.Job{Name: "sync", Where: jobs.ControlLeader, Run: f.run, OwnAlarm: true})
 		reg.Schedule(router.Job{Name: "sync-groups", Where: jobs.ControlLeader, Every: configEvery, Delayed: true, Step: f.retireUserGroups})

@@ -126,7 +126,7 @@ func (f *Feature) worker(ctx context.Context) (all []progress, node uint32) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for id, answer := range f.r.CallNodes(ctx, askProgress, nil) {
+	for id, answer := range f.r.OldCallNodes(ctx, askProgress, nil) {
 		var other progress
 		if json.Unmarshal(answer, &other) == nil && other.Working {
 			return append([]progress{other}, other.Others...), id
@@ -275,7 +275,7 @@ func (f *Feature) wakeWorker(ctx context.Context, everything bool) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.r.CallNodes(ctx, askWake, body) {
+	for _, answer := range f.r.OldCallNodes(ctx, askWake, body) {
 		if len(answer) > 0 {
 			return true
 		}

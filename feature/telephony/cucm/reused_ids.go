@@ -83,7 +83,7 @@ func (f *Feature) anyDecided() bool {
 func (f *Feature) fetchClaims(ctx context.Context, address string) (claims []claim, err error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.r.CallNodes(ctx, askReused, []byte(address)) { // order: one node answers
+	for _, answer := range f.r.OldCallNodes(ctx, askReused, []byte(address)) { // order: one node answers
 		if json.Unmarshal(answer, &claims) == nil {
 			return claims, nil
 		}

@@ -64,7 +64,7 @@ func (f *Feature) peers(ctx context.Context, _ *operation.None) (*Peers, error) 
 	ctx, cancel := context.WithTimeout(ctx, askPeersTime)
 	defer cancel()
 	out := &Peers{Peers: []Peer{}}
-	for _, answer := range f.router.CallNodes(ctx, askPeers, nil) { // order: sorted below
+	for _, answer := range f.router.OldCallNodes(ctx, askPeers, nil) { // order: sorted below
 		var part []Peer
 		if json.Unmarshal(answer, &part) == nil {
 			out.Peers = append(out.Peers, part...)

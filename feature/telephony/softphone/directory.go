@@ -126,7 +126,7 @@ func (f *Feature) endInherited(r record) {
 	}
 	for _, node := range f.candidates(f.r.Node()) {
 		ctx, cancel := context.WithTimeout(f.running, rpcTimeout)
-		taken, _ := f.r.CallNode(ctx, node, rpcAbort, r.Dialog)
+		taken, _ := f.r.OldCallNode(ctx, node, rpcAbort, r.Dialog)
 		if cancel(); len(taken) > 0 {
 			return
 		}

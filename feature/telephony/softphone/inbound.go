@@ -71,7 +71,7 @@ func (f *Feature) forward(p *stanza.Packet, r softphone.Request) error {
 	if known {
 		ctx, cancel := context.WithTimeout(f.running, rpcTimeout)
 		defer cancel()
-		if _, err := f.r.CallNode(ctx, node, rpcStanza, stanza.AppendBinary(nil, p)); err == nil {
+		if _, err := f.r.OldCallNode(ctx, node, rpcStanza, stanza.AppendBinary(nil, p)); err == nil {
 			return nil
 		}
 		refusal = stanza.NewError(stanza.RecipientUnavailable, "the node of the call does not respond")
@@ -127,7 +127,7 @@ func (f *Feature) start(r softphone.Request) {
 		body, _ := json.Marshal(proposal{c, r.Renegotiates}) // plain values
 		for _, node := range f.candidates(home.Node) {
 			ctx, cancel := context.WithTimeout(f.running, rpcTimeout)
-			response, _ := f.r.CallNode(ctx, node, rpcStart, body)
+			response, _ := f.r.OldCallNode(ctx, node, rpcStart, body)
 			cancel()
 			if out := (outcome{}); json.Unmarshal(response, &out) == nil && out.Ready {
 				refusal = out.Refusal

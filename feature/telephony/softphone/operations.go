@@ -66,7 +66,7 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*GatewayStatus, erro
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	responses := f.r.CallNodes(ctx, rpcStatus, nil)
+	responses := f.r.OldCallNodes(ctx, rpcStatus, nil)
 	for _, n := range cluster.Nodes(f.r.State()) {
 		var one softphone.NodeStatus
 		if json.Unmarshal(responses[n.ID], &one) != nil {

@@ -24,7 +24,7 @@ const (
 
 // Setup registers the job that finds the rows whose proposer has failed, has moved or never learned the outcome.
 func Setup(reg *router.Registry) {
-	reg.OnCall(callFlush, func(c *router.Ctx, body []byte, reply func([]byte, error)) {
+	reg.OldOnCall(callFlush, func(c *router.Ctx, body []byte, reply func([]byte, error)) {
 		index, _ := binary.Uvarint(body)
 		senderOf(c).flush(c, index, func(err error) { reply(nil, err) })
 	})
@@ -80,7 +80,7 @@ func flushAll(ctx context.Context, r *router.Router, owners []jid.JID, index uin
 	errs := make([]error, len(owners))
 	var calls sync.WaitGroup
 	for i, owner := range owners {
-		calls.Go(func() { _, errs[i] = r.Call(ctx, owner, callFlush, binary.AppendUvarint(nil, index)) })
+		calls.Go(func() { _, errs[i] = r.OldCall(ctx, owner, callFlush, binary.AppendUvarint(nil, index)) })
 	}
 	calls.Wait()
 	return cmp.Or(errs...)

@@ -1,0 +1,107 @@
+// Package rpc declares remote procedure calls. One constant gives an RPC's name, request and response, and both the
+// caller and the handler use it:
+//
+//	const callStatus rpc.Node[rpc.None, Status] = "jobs.status"
+//
+// Nodes of two releases exchange these messages, so a name and the encoding of its types never change:
+//
+//   - None and a nil pointer are no bytes.
+//   - A string or []byte is sent as it is.
+//   - A type that implements Encoding, or points to one, has its own format.
+//   - Any other type is JSON.
+package rpc
+
+import (
+	"encoding/json"
+	"reflect"
+
+	"muster/internal/fault"
+)
+
+// Actor is an RPC to the actor of a JID, on whichever node it runs; see router.Router.Call.
+type Actor[Request, Response any] string
+
+// Node is an RPC to the router of a node; see router.Router.CallNode.
+type Node[Request, Response any] string
+
+// Member is an RPC to a member of a Raft group, which answers even while its services are held back; see
+// replication.Group.Call.
+type Member[Request, Response any] string
+
+// None is an empty request or response.
+type None struct{}
+
+// Encoding is implemented by the pointer to a request or response that has a format of its own.
+type Encoding interface {
+	EncodeRPC() []byte
+	DecodeRPC(body []byte) error // may keep body
+}
+
+// Encode returns the body of a request or response. It panics if JSON cannot represent the value.
+func Encode[T any](v T) []byte {
+	if value := reflect.ValueOf(v); value.Kind() == reflect.Pointer && value.IsNil() {
+		return nil
+	}
+	if own, ok := any(v).(Encoding); ok {
+		return own.EncodeRPC()
+	}
+
+	switch p := any(&v).(type) {
+	case *None:
+		return nil
+	case *string:
+		return []byte(*p)
+	case *[]byte:
+		return *p
+	case Encoding:
+		return p.EncodeRPC()
+	}
+
+	body, err := json.Marshal(v)
+	if err != nil {
+		panic(fault.Wrap(err, fault.Internal, "rpc.encode", reflect.TypeFor[T]().String()))
+	}
+	return body
+}
+
+// Decode undoes Encode. It returns a BadRequest fault for a malformed body.
+func Decode[T any](body []byte) (T, error) {
+	var v T
+	target := any(&v)
+	if t := reflect.TypeFor[T](); t.Kind() == reflect.Pointer {
+		if len(body) == 0 {
+			return v, nil
+		}
+		if _, ok := any(v).(Encoding); ok {
+			target = reflect.New(t.Elem()).Interface()
+			v = target.(T)
+		}
+	}
+
+	var err error
+	switch p := target.(type) {
+	case *None:
+	case *string:
+		*p = string(body)
+	case *[]byte:
+		*p = body
+	case Encoding:
+		err = p.DecodeRPC(body)
+	default:
+		err = json.Unmarshal(body, p)
+	}
+	if err != nil {
+		var zero T
+		return zero, fault.Wrap(err, fault.BadRequest, "rpc.decode", reflect.TypeFor[T]().String())
+	}
+	return v, nil
+}
+
+// Result decodes the response of a call that may have failed.
+func Result[T any](body []byte, err error) (T, error) {
+	if err != nil {
+		var zero T
+		return zero, err
+	}
+	return Decode[T](body)
+}
