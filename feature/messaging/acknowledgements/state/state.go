@@ -9,7 +9,6 @@ package state
 import (
 	"encoding/binary"
 	"iter"
-	"slices"
 	"time"
 
 	pb "muster/feature/messaging/acknowledgements/state/acknowledgementspb"
@@ -32,10 +31,25 @@ const (
 
 // Tables of this module.
 var (
-	Requests = fsm.NewTable[[]byte, []byte]("acknowledgements.requests", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments)            // room, request ID → RequestRow
-	readers  = fsm.NewTable[[]byte, []byte]("acknowledgements.readers", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments).Unwatched() // request ID, occupant ID → Reader
-	counts   = fsm.NewTable[[]byte, []byte]("acknowledgements.counts", fsm.Impersonal).Since(log.Departments).Unwatched()                             // room → number of requests
+	Requests = fsm.NewTable[requestKey, *pb.RequestRow]("acknowledgements.requests", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments)
+	readers  = fsm.NewTable[readerKey, *pb.Reader]("acknowledgements.readers", fsm.Naming(fsm.WithMessage, fsm.Exported)).Since(log.Departments).Unwatched()
+	counts   = fsm.NewTable[string, requestCount]("acknowledgements.counts", fsm.Impersonal).Since(log.Departments).Unwatched() // by room
 )
+
+type (
+	requestKey struct{ Room, ID string }
+	readerKey  struct{ Request, Occupant string }
+)
+
+// requestCount is stored as a varint.
+type requestCount uint64
+
+func (n *requestCount) EncodeStored() []byte { return binary.AppendUvarint(nil, uint64(*n)) }
+
+func (n *requestCount) DecodeStored(stored []byte) {
+	value, _ := binary.Uvarint(stored)
+	*n = requestCount(value)
+}
 
 // Module returns the message log's module of acknowledgements.
 func Module() fsm.Module {
@@ -90,14 +104,13 @@ var (
 func Open(tx *fsm.Tx, attachment []byte, room, authorJID, archiveID string) error {
 	var body pb.Open
 	err := (&log.Entry{Kind: log.Acknowledge, Body: attachment}).Unmarshal(&body)
-	if _, taken := tx.Get(Requests, fsm.Key(room, body.Id)); err != nil || taken || body.Id == "" || len(body.Readers) > MaxReaders {
+	if err != nil || Requests.Has(tx, requestKey{room, body.Id}) || body.Id == "" || len(body.Readers) > MaxReaders {
 		return errMalformed.New(room)
 	}
 
-	var replaced pb.RequestRow
-	if fsm.Load(tx, Requests, fsm.Key(room, body.Replaces), &replaced) {
+	if replaced, ok := Requests.Get(tx, requestKey{room, body.Replaces}); ok {
 		replaced.Closed = true
-		tx.Save(Requests, fsm.Key(room, body.Replaces), &replaced)
+		Requests.Put(tx, requestKey{room, body.Replaces}, replaced)
 	}
 
 	row := &pb.RequestRow{Author: body.Author, AuthorJid: authorJID, ClientIds: body.ClientIds, Number: tx.Number(), Message: archiveID, Time: tx.Time().UnixNano()}
@@ -106,11 +119,11 @@ func Open(tx *fsm.Tx, attachment []byte, room, authorJID, archiveID string) erro
 		if !seen[r.Occupant] {
 			seen[r.Occupant] = true
 			row.Asked++
-			tx.Insert(readers, fsm.Key(body.Id, r.Occupant), fsm.Encode(&pb.Reader{Jid: r.Jid}))
+			readers.Insert(tx, readerKey{body.Id, r.Occupant}, &pb.Reader{Jid: r.Jid})
 		}
 	}
 
-	tx.Save(Requests, fsm.Key(room, body.Id), row)
+	Requests.Put(tx, requestKey{room, body.Id}, row)
 	addToCount(tx, room, 1)
 	return nil
 }
@@ -125,10 +138,10 @@ func AcknowledgeEntry(room, id, occupant string, record *log.Entry) *log.Entry {
 }
 
 func acknowledge(tx *fsm.Tx, body *pb.Acknowledge) error {
-	var row pb.RequestRow
-	var reader pb.Reader
+	row, exists := Requests.Get(tx, requestKey{body.Room, body.Id})
+	reader, asked := readers.Get(tx, readerKey{body.Id, body.Occupant})
 	switch {
-	case !fsm.Load(tx, Requests, fsm.Key(body.Room, body.Id), &row), !fsm.Load(tx, readers, fsm.Key(body.Id, body.Occupant), &reader):
+	case !exists, !asked:
 		return errNotAsked.New(body.Room)
 	case reader.Acknowledged != 0:
 		return nil
@@ -138,8 +151,8 @@ func acknowledge(tx *fsm.Tx, body *pb.Acknowledge) error {
 
 	reader.Acknowledged = tx.Time().UnixNano()
 	row.Acknowledged++
-	tx.Save(readers, fsm.Key(body.Id, body.Occupant), &reader)
-	tx.Save(Requests, fsm.Key(body.Room, body.Id), &row)
+	readers.Put(tx, readerKey{body.Id, body.Occupant}, reader)
+	Requests.Put(tx, requestKey{body.Room, body.Id}, row)
 
 	if len(body.Record) == 0 {
 		return nil
@@ -153,50 +166,33 @@ func DeleteEntry(room, id string) *log.Entry {
 }
 
 func cleanUp(tx *fsm.Tx, body *pb.Delete) error {
-	var row pb.RequestRow
-	key := fsm.Key(body.Room, body.Id)
-	if !fsm.Load(tx, Requests, key, &row) {
+	key := requestKey{body.Room, body.Id}
+	row, ok := Requests.Get(tx, key)
+	if !ok {
 		return nil
 	}
 
-	var due [][]byte
-	tx.Scan(readers, fsm.Prefix(body.Id), nil, func(k, _ []byte) bool {
-		due = append(due, slices.Clone(k))
-		return len(due) < maxDeleted
-	})
-	for _, k := range due {
-		tx.Delete(readers, k)
-	}
-
-	if len(due) == maxDeleted {
+	if readers.Range(tx, body.Id).Limit(maxDeleted).Delete(tx) == maxDeleted {
 		row.Closed = true
-		tx.Save(Requests, key, &row)
+		Requests.Put(tx, key, row)
 		return nil
 	}
-	tx.Delete(Requests, key)
+	Requests.Delete(tx, key)
 	addToCount(tx, body.Room, -1)
 	return nil
 }
 
 func addToCount(tx *fsm.Tx, room string, change int) {
-	if n := Count(tx, room) + change; n > 0 {
-		tx.Put(counts, []byte(room), binary.AppendUvarint(nil, uint64(n)))
-	} else {
-		tx.Delete(counts, []byte(room))
-	}
+	n := Count(tx, room) + change
+	counts.PutOrDelete(tx, room, requestCount(n), n > 0)
 }
 
 // Count returns the number of a room's requests, including the closed ones.
-func Count(r fsm.Reader, room string) int {
-	value, _ := r.Get(counts, []byte(room))
-	n, _ := binary.Uvarint(value) // 0 without a row
-	return int(n)
-}
+func Count(r fsm.Reader, room string) int { return int(counts.Value(r, room)) }
 
-func requestOf(key []byte, row *pb.RequestRow) Request {
-	parts := fsm.SplitKey(key)
+func requestOf(key requestKey, row *pb.RequestRow) Request {
 	return Request{
-		Room: parts[0], ID: parts[1], Author: row.Author, AuthorJID: row.AuthorJid, ClientIDs: row.ClientIds,
+		Room: key.Room, ID: key.ID, Author: row.Author, AuthorJID: row.AuthorJid, ClientIDs: row.ClientIds,
 		Number: row.Number, Message: row.Message, Time: time.Unix(0, row.Time).UTC(),
 		Asked: int(row.Asked), Acknowledged: int(row.Acknowledged), Closed: row.Closed,
 	}
@@ -204,17 +200,17 @@ func requestOf(key []byte, row *pb.RequestRow) Request {
 
 // Get returns a request.
 func Get(r fsm.Reader, room, id string) (Request, bool) {
-	var row pb.RequestRow
-	key := fsm.Key(room, id)
-	if !fsm.Load(r, Requests, key, &row) {
+	key := requestKey{room, id}
+	row, ok := Requests.Get(r, key)
+	if !ok {
 		return Request{}, false
 	}
-	return requestOf(key, &row), true
+	return requestOf(key, row), true
 }
 
 // Each calls fn for the requests of a room, in no useful order.
 func Each(r fsm.Reader, room string, fn func(Request)) {
-	for key, row := range fsm.Rows[pb.RequestRow](r, Requests, fsm.Prefix(room)) {
+	for key, row := range Requests.All(r, room) {
 		fn(requestOf(key, row))
 	}
 }
@@ -222,17 +218,10 @@ func Each(r fsm.Reader, room string, fn func(Request)) {
 // All yields the requests of all rooms. It reads them in pages, so the caller may wait in between.
 func All(r fsm.Reader) iter.Seq[Request] {
 	return func(yield func(Request) bool) {
-		for from := []byte{}; ; {
-			var page []Request
-			r.Scan(Requests, nil, from, func(key, value []byte) bool {
-				var row pb.RequestRow
-				fsm.Decode(Requests, value, &row)
-				page = append(page, requestOf(key, &row))
-				return len(page) < pageSize
-			})
-
+		for rest := Requests.Range(r); ; {
+			page := rest.Limit(pageSize).Map(requestOf)
 			for _, q := range page {
-				from = fsm.Prefix(q.Room, q.ID)
+				rest = rest.After(requestKey{q.Room, q.ID})
 				if !yield(q) {
 					return
 				}
@@ -244,9 +233,7 @@ func All(r fsm.Reader) iter.Seq[Request] {
 	}
 }
 
-func readerOf(occupant string, value []byte) Reader {
-	var row pb.Reader
-	fsm.Decode(readers, value, &row)
+func readerOf(occupant string, row *pb.Reader) Reader {
 
 	out := Reader{Occupant: occupant, JID: row.Jid}
 	if row.Acknowledged != 0 {
@@ -257,11 +244,15 @@ func readerOf(occupant string, value []byte) Reader {
 
 // ReaderOf returns one reader of a request; false if that occupant was not asked.
 func ReaderOf(r fsm.Reader, id, occupant string) (Reader, bool) {
-	value, asked := r.Get(readers, fsm.Key(id, occupant))
-	return readerOf(occupant, value), asked
+	row, asked := readers.Get(r, readerKey{id, occupant})
+	return readerOf(occupant, row), asked
 }
 
 // EachReader calls fn for the readers of a request whose occupant ID sorts after a given one, until it returns false.
 func EachReader(r fsm.Reader, id, after string, fn func(Reader) bool) {
-	r.Scan(readers, fsm.Prefix(id), fsm.Prefix(id, after), func(k, v []byte) bool { return fn(readerOf(string(k[len(id)+1:]), v)) })
+	for key, row := range readers.Range(r, id).After(readerKey{id, after}).All() {
+		if !fn(readerOf(key.Occupant, row)) {
+			return
+		}
+	}
 }

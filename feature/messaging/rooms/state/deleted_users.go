@@ -3,7 +3,6 @@ package state
 import (
 	"encoding/binary"
 
-	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/fsm/user"
 )
@@ -12,9 +11,10 @@ const keptAffiliations = "rooms" // room → its creation time, Affiliation
 
 func retainUser(tx *fsm.Tx, name, alias string) error {
 	for _, room := range roomsOf(tx, name) {
-		var row roomspb.RoomRow
-		if affiliation, ok := tx.Get(Affiliations, fsm.Key(room, name)); ok && fsm.Load(tx, Rooms, []byte(room), &row) {
-			user.Keep(tx, alias, keptAffiliations, room, append(binary.BigEndian.AppendUint64(nil, uint64(row.Created)), affiliation...))
+		row, exists := Rooms.Get(tx, room)
+		a, affiliated := Affiliations.Get(tx, AffiliationKey{room, name})
+		if exists && affiliated {
+			user.Keep(tx, alias, keptAffiliations, room, append(binary.BigEndian.AppendUint64(nil, uint64(row.Created)), fsm.Encode(a)...))
 		}
 	}
 	return nil
@@ -23,22 +23,21 @@ func retainUser(tx *fsm.Tx, name, alias string) error {
 // restoreUser skips rooms that were destroyed, are full, or have given the JID another affiliation, such as a ban.
 func restoreUser(tx *fsm.Tx, alias, name string) error {
 	for _, k := range user.TakeKept(tx, alias, keptAffiliations) {
-		var row roomspb.RoomRow
-		_, affiliated := tx.Get(Affiliations, fsm.Key(k.Key, name))
-		if affiliated || !fsm.Load(tx, Rooms, []byte(k.Key), &row) || uint64(row.Created) != binary.BigEndian.Uint64(k.Value) || row.Affiliations >= MaxAffiliations {
+		row, exists := Rooms.Get(tx, k.Key)
+		affiliated := Affiliations.Has(tx, AffiliationKey{k.Key, name})
+		if affiliated || !exists || uint64(row.Created) != binary.BigEndian.Uint64(k.Value) || row.Affiliations >= MaxAffiliations {
 			continue
 		}
-		var a roomspb.Affiliation
-		fsm.Decode(Affiliations, k.Value[8:], &a)
+		a := Affiliations.Decode(k.Value[8:])
 		a.Jid = name
-		if _, taken := tx.Get(nicks, fsm.Key(k.Key, a.Nick)); taken {
+		if nicks.Has(tx, nickKey{k.Key, a.Nick}) {
 			a.Nick = ""
 		}
-		if err := affiliate(tx, k.Key, &row, &a); err != nil {
+		if err := affiliate(tx, k.Key, row, a); err != nil {
 			return err
 		}
 		row.Revision = tx.Index()
-		tx.Save(Rooms, []byte(k.Key), &row)
+		Rooms.Put(tx, k.Key, row)
 	}
 	return nil
 }

@@ -28,7 +28,7 @@ const (
 // DutyJoinsNoRoom explains why a duty can be neither invited nor made a member.
 const DutyJoinsNoRoom = "a duty cannot join a room, so nobody would read it there; add its holder instead"
 
-var conversations = fsm.NewTable[[]byte, []byte]("rooms.duty-conversations", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(duties.Since) // room → ConversationRow
+var conversations = fsm.NewTable[string, *roomspb.ConversationRow]("rooms.duty-conversations", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(duties.Since) // by room
 
 var (
 	errDutyDeleted  = fault.Declare("duty.deleted", fault.NotAllowed, "the duty was deleted, so nobody would read this message")
@@ -51,8 +51,7 @@ type Conversation struct {
 
 // ConversationOf returns the state of a conversation; false if there is no such room.
 func ConversationOf(r fsm.Reader, room jid.JID) (Conversation, bool) {
-	var row roomspb.ConversationRow
-	ok := fsm.Load(r, conversations, []byte(room.Bare().String()), &row)
+	row, ok := conversations.Get(r, room.Bare().String())
 	return Conversation{row.Revision, row.DoneUpTo}, ok
 }
 
@@ -109,10 +108,9 @@ func ask(tx *fsm.Tx, body *roomspb.Ask) error {
 		return err
 	}
 
-	var row roomspb.ConversationRow
-	fsm.Load(tx, conversations, []byte(body.Room), &row)
+	row := conversations.Value(tx, body.Room)
 	row.Revision++
-	tx.Save(conversations, []byte(body.Room), &row)
+	conversations.Put(tx, body.Room, row)
 
 	if !body.Open || IsOpen(tx, room) {
 		return nil
@@ -131,13 +129,13 @@ func PrivacyNotice(duty string) string {
 
 // putConversationRoom creates the room, or passes on new names of the duty and the asker.
 func putConversationRoom(tx *fsm.Tx, body *roomspb.Ask, d duties.Duty) error {
-	var row roomspb.RoomRow
 	name := d.Name + ": " + duties.NameOf(tx, jid.MustParse(body.Asker))
-	if !fsm.Load(tx, Rooms, []byte(body.Room), &row) {
+	row, ok := Rooms.Get(tx, body.Room)
+	if !ok {
 		row.Created = tx.Time().UnixNano()
 		row.Config = &Config{Persistent: true, Hidden: true, MembersOnly: true, PrivateMessages: noPrivateMessages, History: conversationHistory + 1}
 	}
-	_, affiliated := tx.Get(Affiliations, fsm.Key(body.Room, body.Asker))
+	affiliated := Affiliations.Has(tx, AffiliationKey{body.Room, body.Asker})
 	if affiliated && row.Config.Name == name {
 		return nil
 	}
@@ -145,27 +143,27 @@ func putConversationRoom(tx *fsm.Tx, body *roomspb.Ask, d duties.Duty) error {
 	row.Config.Name = name
 	row.Subject = &roomspb.Subject{Text: PrivacyNotice(d.Name), Time: tx.Time().UnixNano()}
 	row.Revision = tx.Index()
-	if err := affiliate(tx, body.Room, &row, &roomspb.Affiliation{Jid: body.Asker, Affiliation: uint32(Member)}); err != nil {
+	if err := affiliate(tx, body.Room, row, &roomspb.Affiliation{Jid: body.Asker, Affiliation: uint32(Member)}); err != nil {
 		return err
 	}
-	tx.Save(Rooms, []byte(body.Room), &row)
+	Rooms.Put(tx, body.Room, row)
 	return nil
 }
 
 func done(tx *fsm.Tx, body *roomspb.Done) error {
-	var row roomspb.ConversationRow
+	row, exists := conversations.Get(tx, body.Room)
 	room, _ := jid.Parse(body.Room) // the zero JID has no duty
 	holder, _ := jid.Parse(body.Holder)
 	d, ok := duties.OfRoom(tx, room)
 	switch {
-	case !ok || !d.HeldBy(tx, holder) || !fsm.Load(tx, conversations, []byte(body.Room), &row):
+	case !ok || !d.HeldBy(tx, holder) || !exists:
 		return errNotOnDuty.New(body.Room)
 	case row.Revision != body.Revision:
 		return ErrNewQuestion.New(body.Room)
 	}
 
 	row.DoneUpTo = max(row.DoneUpTo, body.LastMessage)
-	tx.Save(conversations, []byte(body.Room), &row)
+	conversations.Put(tx, body.Room, row)
 	removeGroup(tx, body.Room, d.HolderGroup())
 	return nil
 }
@@ -176,7 +174,7 @@ func checkConversation(tx *fsm.Tx, body *roomspb.Set, exists bool) error {
 		return nil
 	}
 
-	_, isConversation := tx.Get(conversations, []byte(body.Room))
+	isConversation := conversations.Has(tx, body.Room)
 	changesAccess := slices.Contains([]bool{body.Config != nil, len(body.Affiliations) > 0, body.Federated != nil, body.Invite != "",
 		body.AddGroup != "", body.RemoveGroup != "", body.OwningGroup != nil}, true)
 	if !exists || isConversation && changesAccess {
@@ -213,9 +211,9 @@ func checkDutyDeletion(tx *fsm.Tx, name string) error {
 
 // forgetConversation reports whether a destroyed room was a conversation. Those are not counted as persistent rooms.
 func forgetConversation(tx *fsm.Tx, room string) bool {
-	_, ok := tx.Get(conversations, []byte(room))
+	ok := conversations.Has(tx, room)
 	if ok {
-		tx.Delete(conversations, []byte(room))
+		conversations.Delete(tx, room)
 	}
 	return ok
 }

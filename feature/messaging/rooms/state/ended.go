@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"slices"
 
 	duties "muster/feature/identity/duties/state"
@@ -14,15 +13,10 @@ import (
 
 // Ended lists the rooms whose messages are still to be erased: destroyed persistent rooms, and the conversations of erased
 // askers. Those keep their rows while a legal hold covers them.
-var Ended = fsm.NewTable[[]byte, []byte]("rooms.ended", fsm.Naming(fsm.WithMessage, fsm.Internal)).Since(log.OwnedContent) // room → log index
+var Ended = fsm.NewTable[string, uint64]("rooms.ended", fsm.Naming(fsm.WithMessage, fsm.Internal)).Since(log.OwnedContent) // room → log index
 
 // EndedAt returns the log index at which a room was listed in Ended; 0 if it is not.
-func EndedAt(r fsm.Reader, room jid.JID) uint64 {
-	if v, ok := r.Get(Ended, []byte(room.String())); ok {
-		return binary.BigEndian.Uint64(v)
-	}
-	return 0
-}
+func EndedAt(r fsm.Reader, room jid.JID) uint64 { return Ended.Value(r, room.String()) }
 
 // ErasedEntry removes a room from Ended, unless it has ended again since a log index.
 func ErasedEntry(room jid.JID, endedAt uint64) *log.Entry {
@@ -31,20 +25,20 @@ func ErasedEntry(room jid.JID, endedAt uint64) *log.Entry {
 
 func markEnded(tx *fsm.Tx, room string) {
 	if tx.Version() >= log.OwnedContent {
-		tx.Put(Ended, []byte(room), binary.BigEndian.AppendUint64(nil, tx.Index()))
+		Ended.Put(tx, room, tx.Index())
 	}
 }
 
 func confirmErased(tx *fsm.Tx, body *roomspb.Destroy) {
 	if room, _ := jid.Parse(body.Room); EndedAt(tx, room) == body.Erased {
-		tx.Delete(Ended, []byte(body.Room))
+		Ended.Delete(tx, body.Room)
 	}
 }
 
 // EndedRooms returns the rooms in Ended.
 func EndedRooms(r fsm.Reader) (all []jid.JID) {
-	for _, key := range fsm.Keys(r, Ended, nil) {
-		all = append(all, jid.MustParse(string(key)))
+	for key := range Ended.Keys(r) {
+		all = append(all, jid.MustParse(key))
 	}
 	return all
 }
@@ -54,9 +48,9 @@ func Abandoned(r fsm.Reader) (all []jid.JID) {
 	restorable := map[string]bool{}
 	user.EachKept(r, keptAffiliations, func(_, room string, _ []byte) { restorable[room] = true })
 
-	for _, key := range fsm.Keys(r, conversations, nil) {
-		room := jid.MustParse(string(key))
-		if AskerOf(r, room).IsZero() && !restorable[string(key)] && EndedAt(r, room) == 0 {
+	for key := range conversations.Keys(r) {
+		room := jid.MustParse(key)
+		if AskerOf(r, room).IsZero() && !restorable[key] && EndedAt(r, room) == 0 {
 			all = append(all, room)
 		}
 	}
@@ -92,17 +86,15 @@ func eraseUser(tx *fsm.Tx, name string) error {
 
 // endConversation closes a conversation and removes its asker's name. It does nothing for another room.
 func endConversation(tx *fsm.Tx, room string) {
-	var row roomspb.RoomRow
-	if _, ok := tx.Get(conversations, []byte(room)); !ok || !fsm.Load(tx, Rooms, []byte(room), &row) {
+	row, exists := Rooms.Get(tx, room)
+	if !exists || !conversations.Has(tx, room) {
 		return
 	}
 
-	for _, id := range secondParts(tx, MemberGroups, room) {
-		removeGroup(tx, room, id)
-	}
+	removeGroups(tx, room)
 
 	d, _ := duties.OfRoom(tx, jid.MustParse(room)) // a deleted duty has no name
 	row.Config.Name, row.Revision = d.Name, tx.Index()
-	tx.Save(Rooms, []byte(room), &row)
+	Rooms.Put(tx, room, row)
 	markEnded(tx, room)
 }

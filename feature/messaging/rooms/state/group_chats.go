@@ -23,7 +23,7 @@ const MaxGroupChatMembers = 100
 // GroupChatLimitSetting is the name of the setting that Change.GroupChatLimit comes from.
 const GroupChatLimitSetting = "rooms.max_group_chats"
 
-var groupChats = newUserLinks("rooms.group-chats") // room → creator
+var groupChats = newUserLinks[string]("rooms.group-chats") // room → creator
 
 var errGroupChatLimit = fault.Declare("room.group-chat-limit", fault.TooLarge, "you have reached the limit of %s group chats (setting "+GroupChatLimitSetting+"); delete or name one first")
 
@@ -34,21 +34,20 @@ func IsGroupChatConfig(c *Config) bool {
 
 // IsGroupChat reports whether a room is a group chat.
 func IsGroupChat(r fsm.Reader, room jid.JID) bool {
-	_, ok := groupChats.get(r, []byte(room.Bare().String()))
-	return ok
+	return groupChats.users.Has(r, room.Bare().String())
 }
 
 // GroupChats returns the JIDs of all group chats.
 func GroupChats(r fsm.Reader) (all []jid.JID) {
-	for _, key := range fsm.Keys(r, groupChats.users, nil) {
-		all = append(all, jid.MustParse(string(key)))
+	for key := range groupChats.users.Keys(r) {
+		all = append(all, jid.MustParse(key))
 	}
 	return all
 }
 
 // CheckGroupChatLimit returns a TooLarge fault if a user may create no further group chat.
 func CheckGroupChatLimit(r fsm.Reader, creator string, limit int) error {
-	if len(fsm.Keys(r, groupChats.keys, fsm.Prefix(creator))) < limit {
+	if groupChats.keys.Range(r, creator).Count() < limit {
 		return nil
 	}
 	return errGroupChatLimit.New(creator, strconv.Itoa(limit))
@@ -56,27 +55,26 @@ func CheckGroupChatLimit(r fsm.Reader, creator string, limit int) error {
 
 // countRoom counts a room that gets a configuration, either as a persistent room or as a group chat.
 func countRoom(tx *fsm.Tx, before *Config, isNew bool, body *roomspb.Set) error {
-	key := []byte(body.Room)
-	_, isGroupChat := groupChats.get(tx, key)
+	isGroupChat := groupChats.users.Has(tx, body.Room)
 	switch fits := IsGroupChatConfig(body.Config); {
 	case isGroupChat && fits:
 		return nil
 	case isGroupChat:
-		groupChats.delete(tx, key)
+		groupChats.delete(tx, body.Room)
 		return countPersistent(tx, false, body.Config.Persistent, body.Limit)
 	case isNew && fits && body.GroupChatCreator != "" && tx.Version() >= GroupChatsSince:
 		if err := CheckGroupChatLimit(tx, body.GroupChatCreator, int(body.GroupChatLimit)); err != nil {
 			return err
 		}
-		groupChats.put(tx, key, body.GroupChatCreator)
+		groupChats.put(tx, body.Room, body.GroupChatCreator)
 		return nil
 	}
 	return countPersistent(tx, before.GetPersistent(), body.Config.Persistent, body.Limit)
 }
 
 func uncountRoom(tx *fsm.Tx, room string, c *Config) error {
-	_, isGroupChat := groupChats.get(tx, []byte(room))
-	groupChats.delete(tx, []byte(room))
+	isGroupChat := groupChats.users.Has(tx, room)
+	groupChats.delete(tx, room)
 	return countPersistent(tx, c.GetPersistent() && !isGroupChat, false, 0)
 }
 

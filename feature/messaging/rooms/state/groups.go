@@ -22,9 +22,14 @@ const ByGroup = "@group"
 
 // Tables of the user groups of rooms.
 var (
-	MemberGroups = fsm.NewTable[[]byte, []byte]("rooms.groups", fsm.Impersonal).Since(groups.Since)      // room, group ID → see groupRow
-	byGroup      = fsm.NewTable[[]byte, []byte]("rooms.group-rooms", fsm.Impersonal).Since(groups.Since) // group ID, room → empty
+	MemberGroups = fsm.NewTable[MemberGroupKey, groupRow]("rooms.groups", fsm.Impersonal).Since(groups.Since)
+	byGroup      = fsm.NewTable[groupRoomKey, fsm.None]("rooms.group-rooms", fsm.Impersonal).Since(groups.Since)
 )
+
+// MemberGroupKey names a room and the ID of one of its user groups.
+type MemberGroupKey struct{ Room, Group string }
+
+type groupRoomKey struct{ Group, Room string }
 
 func setGroups(tx *fsm.Tx, body *roomspb.Set) {
 	if body.RemoveGroup != "" {
@@ -41,8 +46,8 @@ func addGroup(tx *fsm.Tx, room, id string) {
 		is = postingGroup
 	}
 
-	putGroupRow(tx, room, id, nil, is)
-	tx.Put(byGroup, fsm.Key(id, room), nil)
+	MemberGroups.Put(tx, MemberGroupKey{room, id}, groupRow{use: is})
+	byGroup.Add(tx, groupRoomKey{id, room})
 }
 
 // groupUse says whether a room's group may post announcements. The values are stored.
@@ -54,66 +59,65 @@ const (
 	onlyPostingGroup // it was added as a poster, so its membership ends with that right
 )
 
-// groupRow decodes a row of MemberGroups: eight bytes with the incarnation if the room belongs to the group, and then one
-// byte unless it is a readingGroup.
-func groupRow(r fsm.Reader, room, id string) (incarnation []byte, is groupUse) {
-	value, _ := r.Get(MemberGroups, fsm.Key(room, id))
-	if len(value)%8 == 0 {
-		return value, readingGroup
-	}
-	return value[:len(value)-1], groupUse(value[len(value)-1])
+// groupRow is stored as eight bytes with the incarnation unless it is 0, and then one byte unless it is a readingGroup.
+type groupRow struct {
+	incarnation uint64 // of the group, if the room belongs to it
+	use         groupUse
 }
 
-func putGroupRow(tx *fsm.Tx, room, id string, incarnation []byte, is groupUse) {
-	value := slices.Clone(incarnation)
-	if is != readingGroup {
-		value = append(value, byte(is))
+func (g *groupRow) EncodeStored() (stored []byte) {
+	if g.incarnation != 0 {
+		stored = binary.BigEndian.AppendUint64(stored, g.incarnation)
 	}
-	tx.Put(MemberGroups, fsm.Key(room, id), value)
+	if g.use != readingGroup {
+		stored = append(stored, byte(g.use))
+	}
+	return stored
+}
+
+func (g *groupRow) DecodeStored(stored []byte) {
+	if len(stored) >= 8 {
+		g.incarnation = binary.BigEndian.Uint64(stored)
+	}
+	if len(stored)%8 != 0 {
+		g.use = groupUse(stored[len(stored)-1])
+	}
 }
 
 func removeGroup(tx *fsm.Tx, room, id string) {
-	tx.Delete(MemberGroups, fsm.Key(room, id))
-	tx.Delete(byGroup, fsm.Key(id, room))
+	MemberGroups.Delete(tx, MemberGroupKey{room, id})
+	byGroup.Delete(tx, groupRoomKey{id, room})
 }
 
-func secondParts(r fsm.Reader, t fsm.AnyTable, first string) (all []string) {
-	for _, key := range fsm.Keys(r, t, fsm.Prefix(first)) {
-		all = append(all, string(key[len(first)+1:]))
+func removeGroups(tx *fsm.Tx, room string) {
+	for key := range MemberGroups.Keys(tx, room) {
+		removeGroup(tx, room, key.Group)
 	}
-	return all
 }
 
 // GroupsOf returns the IDs of a room's groups. The group that a room belongs to counts only until it is deleted, so a
 // new group with its ID has no access while the room is not closed yet.
 func GroupsOf(r fsm.Reader, room jid.JID) (ids []string) {
-	name := room.Bare().String()
-	for _, id := range secondParts(r, MemberGroups, name) {
-		incarnation, _ := groupRow(r, name, id)
-		if len(incarnation) == 0 || isIncarnation(r, id, binary.BigEndian.Uint64(incarnation)) {
-			ids = append(ids, id)
+	for key, row := range MemberGroups.All(r, room.Bare().String()) {
+		if row.incarnation == 0 || isIncarnation(r, key.Group, row.incarnation) {
+			ids = append(ids, key.Group)
 		}
 	}
 	return ids
 }
 
 // WithGroup returns the JIDs of the rooms that have a group, or are about to be closed because of its deletion.
-func WithGroup(r fsm.Reader, id string) []string { return secondParts(r, byGroup, id) }
+func WithGroup(r fsm.Reader, id string) []string {
+	return byGroup.Range(r, id).Map(func(key groupRoomKey, _ fsm.None) string { return key.Room })
+}
 
 // AnyGroup reports whether any room has a group.
-func AnyGroup(r fsm.Reader) (found bool) {
-	r.Scan(byGroup, nil, nil, func(_, _ []byte) bool {
-		found = true
-		return false
-	})
-	return found
-}
+func AnyGroup(r fsm.Reader) bool { return !byGroup.Range(r).Empty() }
 
 // EachGroup calls fn for each group of each room. It omits a local group's own room, which does not prevent the group's deletion.
 func EachGroup(r fsm.Reader, fn func(id, room string)) {
-	for _, key := range fsm.Keys(r, byGroup, nil) {
-		parts := fsm.SplitKey(key)
-		id, name := parts[0], parts[1]
+	for key := range byGroup.Keys(r) {
+		id, name := key.Group, key.Room
 		if (groups.Group{ID: id}).Source() == groups.Local {
 			if room, _ := Get(r, jid.MustParse(name)); room.OwningGroup.GetId() == id {
 				continue

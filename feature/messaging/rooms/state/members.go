@@ -10,14 +10,13 @@ import (
 	"muster/internal/jid"
 )
 
-var inviters = newUserLinks("rooms.inviters") // room, member → the user whose client granted the membership
+var inviters = newUserLinks[AffiliationKey]("rooms.inviters") // → the user whose client granted the membership
 
 // affiliateBy is affiliate at the request of a user's client. by is empty for an administrative operation.
 func affiliateBy(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affiliation, by string) error {
-	var old roomspb.Affiliation
-	key := fsm.Key(room, a.Jid)
-	fsm.Load(tx, Affiliations, key, &old)
-	inviter, invited := inviters.get(tx, key)
+	key := AffiliationKey{room, a.Jid}
+	old := Affiliations.Value(tx, key)
+	inviter, invited := inviters.users.Get(tx, key)
 	if Affiliation(old.Affiliation) < Member {
 		inviter, invited = by, by != "" && by != a.Jid && tx.Version() >= GroupChatsSince
 	}
@@ -40,7 +39,7 @@ func MembershipWith(r fsm.Reader, room, who jid.JID, p Person, groupIDs func() [
 	case p.JID == ByGroup || inGroup(r, groupIDs(), who):
 		return true, ""
 	}
-	inviter, _ = inviters.get(r, fsm.Key(room.Bare().String(), who.Bare().String()))
+	inviter = inviters.users.Value(r, AffiliationKey{room.Bare().String(), who.Bare().String()})
 	return p.JID == who.Bare().String(), inviter
 }
 
@@ -55,8 +54,10 @@ func ScanListing(r fsm.Reader, name, after string, fn func(Room) bool) {
 }
 
 // Candidates returns every JID or domain that a room or one of its groups lists. It may contain duplicates.
-func Candidates(r fsm.Reader, room jid.JID) []string {
-	all := secondParts(r, Affiliations, room.Bare().String())
+func Candidates(r fsm.Reader, room jid.JID) (all []string) {
+	for key := range Affiliations.Keys(r, room.Bare().String()) {
+		all = append(all, key.JID)
+	}
 	for _, id := range GroupsOf(r, room) {
 		all = append(all, groups.JIDs(r, id)...)
 	}
@@ -87,8 +88,7 @@ func ChangesAccess(c fsm.Change) bool {
 	if c.Before == nil || c.After == nil {
 		return true
 	}
-	var before, after roomspb.RoomRow
-	fsm.Decode(Rooms, c.Before, &before)
-	fsm.Decode(Rooms, c.After, &after)
+	before, _ := Rooms.Before(c)
+	after, _ := Rooms.After(c)
 	return before.Config.GetPersistent() != after.Config.GetPersistent() || before.Config.GetMembersOnly() != after.Config.GetMembersOnly()
 }

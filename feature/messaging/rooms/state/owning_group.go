@@ -1,8 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
-
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
@@ -60,8 +58,8 @@ func groupAddedByHand(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set) {
 func addOwningGroup(tx *fsm.Tx, room string, group *OwningGroup) {
 	addGroup(tx, room, group.Id)
 	if group.Created != 0 {
-		_, is := groupRow(tx, room, group.Id)
-		putGroupRow(tx, room, group.Id, binary.BigEndian.AppendUint64(nil, group.Created), is)
+		key := MemberGroupKey{room, group.Id}
+		MemberGroups.Put(tx, key, groupRow{group.Created, MemberGroups.Value(tx, key).use})
 	}
 }
 

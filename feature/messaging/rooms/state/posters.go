@@ -37,25 +37,25 @@ func setPosters(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set) error {
 }
 
 func setPosterGroup(tx *fsm.Tx, room string, p *Poster) {
-	_, listed := tx.Get(MemberGroups, fsm.Key(room, p.Group))
-	incarnation, is := groupRow(tx, room, p.Group)
+	key := MemberGroupKey{room, p.Group}
+	row, listed := MemberGroups.Get(tx, key)
 	switch {
-	case p.Remove && is == onlyPostingGroup:
+	case p.Remove && row.use == onlyPostingGroup:
 		removeGroup(tx, room, p.Group)
-	case p.Remove && is == postingGroup:
-		putGroupRow(tx, room, p.Group, incarnation, readingGroup)
+	case p.Remove && row.use == postingGroup:
+		MemberGroups.Put(tx, key, groupRow{row.incarnation, readingGroup})
 	case !p.Remove && !listed:
 		addGroup(tx, room, p.Group)
-		putGroupRow(tx, room, p.Group, nil, onlyPostingGroup)
-	case !p.Remove && is == readingGroup:
-		putGroupRow(tx, room, p.Group, incarnation, postingGroup)
+		MemberGroups.Put(tx, key, groupRow{use: onlyPostingGroup})
+	case !p.Remove && row.use == readingGroup:
+		MemberGroups.Put(tx, key, groupRow{row.incarnation, postingGroup})
 	}
 }
 
 func setPosterUser(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set, p *Poster) error {
-	a := new(roomspb.Affiliation)
-	key := fsm.Key(body.Room, p.Jid)
-	switch affiliated := fsm.Load(tx, Affiliations, key, a); {
+	key := AffiliationKey{body.Room, p.Jid}
+	a, affiliated := Affiliations.Get(tx, key)
+	switch {
 	case p.Remove && !a.Poster:
 		return nil
 	case Affiliation(a.Affiliation) == Outcast:
@@ -68,21 +68,20 @@ func setPosterUser(tx *fsm.Tx, row *roomspb.RoomRow, body *roomspb.Set, p *Poste
 	}
 
 	a.Poster = !p.Remove
-	tx.Save(Affiliations, key, a)
+	Affiliations.Put(tx, key, a)
 	return nil
 }
 
 // PosterGroups returns the IDs of the groups whose members may post announcements in a room.
 func PosterGroups(r fsm.Reader, room jid.JID) []string {
 	return slices.DeleteFunc(GroupsOf(r, room), func(id string) bool {
-		_, is := groupRow(r, room.Bare().String(), id)
-		return is == readingGroup
+		return MemberGroups.Value(r, MemberGroupKey{room.Bare().String(), id}).use == readingGroup
 	})
 }
 
 // PosterUsers returns the bare JIDs that are named as posters in a room.
 func PosterUsers(r fsm.Reader, room jid.JID) (all []string) {
-	for _, a := range fsm.Rows[roomspb.Affiliation](r, Affiliations, fsm.Prefix(room.Bare().String())) {
+	for a := range Affiliations.Values(r, room.Bare().String()) {
 		if a.Poster {
 			all = append(all, a.Jid)
 		}
@@ -92,8 +91,7 @@ func PosterUsers(r fsm.Reader, room jid.JID) (all []string) {
 
 // IsPoster reports whether a user is named as a poster in a room, personally or by a group.
 func IsPoster(r fsm.Reader, room, who jid.JID) bool {
-	var a roomspb.Affiliation
 	name := who.Bare().String()
-	fsm.Load(r, Affiliations, fsm.Key(room.Bare().String(), name), &a)
+	a := Affiliations.Value(r, AffiliationKey{room.Bare().String(), name})
 	return a.Poster || slices.ContainsFunc(PosterGroups(r, room), func(id string) bool { return groups.Grants(r, id, name) })
 }

@@ -9,7 +9,7 @@ import (
 )
 
 func redate(tx *fsm.Tx, now time.Time) (bool, error) {
-	fsm.UpdateRows(tx, Rooms, func(row *roomspb.RoomRow) bool {
+	Rooms.Range(tx).Update(tx, func(row *roomspb.RoomRow) bool {
 		// Anonymous messages must stay before the disclosure, and another node's clock may have re-dated them.
 		disclosed := fsm.Lower(now.Add(cluster.ClockTolerance).UnixNano(), &row.Disclosed)
 		return fsm.Lower(now.UnixNano(), &row.Created) || disclosed

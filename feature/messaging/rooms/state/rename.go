@@ -3,15 +3,12 @@ package state
 import (
 	"slices"
 
-	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/fsm/user"
 )
 
 var hatWearers = fsm.NewMentions("rooms.mentions", user.SinceRename, Rooms, func(_, value []byte) (jids []string) {
-	var row roomspb.RoomRow
-	fsm.Decode(Rooms, value, &row)
-	for _, h := range row.Config.GetHats() {
+	for _, h := range Rooms.Decode(value).Config.GetHats() {
 		jids = append(jids, h.Jid)
 	}
 	return jids
@@ -27,16 +24,15 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 	}
 	slices.Sort(rooms)
 	for _, room := range slices.Compact(rooms) {
-		var row roomspb.RoomRow
-		if !fsm.Load(tx, Rooms, []byte(room), &row) {
+		row, ok := Rooms.Get(tx, room)
+		if !ok {
 			continue
 		}
-		var a roomspb.Affiliation
-		if fsm.Load(tx, Affiliations, fsm.Key(room, from), &a) {
-			inviter, _ := inviters.get(tx, fsm.Key(room, from))
-			forgetOne(tx, room, &row, &a)
+		if a, ok := Affiliations.Get(tx, AffiliationKey{room, from}); ok {
+			inviter := inviters.users.Value(tx, AffiliationKey{room, from})
+			forgetOne(tx, room, row, a)
 			a.Jid = to
-			if err := affiliateBy(tx, room, &row, &a, inviter); err != nil {
+			if err := affiliateBy(tx, room, row, a, inviter); err != nil {
 				return err
 			}
 		}
@@ -46,7 +42,7 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 			}
 		}
 		row.Revision = tx.Index()
-		tx.Save(Rooms, []byte(room), &row)
+		Rooms.Put(tx, room, row)
 	}
 	return nil
 }
@@ -61,10 +57,9 @@ func deletePeerUser(tx *fsm.Tx, name string) error {
 
 func deleteHats(tx *fsm.Tx, wearer string, selected func(*Hat) bool) {
 	for _, key := range hatWearers.Rows(tx, wearer) {
-		var row roomspb.RoomRow
-		fsm.Load(tx, Rooms, key, &row)
+		row := Rooms.Value(tx, string(key))
 		row.Config.Hats = slices.DeleteFunc(row.Config.Hats, func(h *Hat) bool { return h.Jid == wearer && selected(h) })
 		row.Revision = tx.Index()
-		tx.Save(Rooms, key, &row)
+		Rooms.Put(tx, string(key), row)
 	}
 }

@@ -22,10 +22,10 @@ func laterRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 
 // laterGroupRemoval keeps a group out of a room from which it was later removed, unless it was also added again.
 func laterGroupRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
-	key := fsm.SplitKey(c.Key)
-	room, id := key[0], key[1]
-	_, restored := h.Restored.Get(MemberGroups, c.Key)
-	_, exists := h.Later.Get(Rooms, []byte(room)) // the destruction of a whole room is undone
+	key := MemberGroups.KeyOf(c)
+	room, id := key.Room, key.Group
+	restored := MemberGroups.Has(h.Restored, key)
+	exists := Rooms.Has(h.Later, room) // the destruction of a whole room is undone
 	if !restored || !exists || groups.IsHolders(id) || c.Before != nil && c.After != nil {
 		return none
 	}
@@ -34,7 +34,7 @@ func laterGroupRemoval(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 	if g, ok := groups.Get(h.Restored, id); ok {
 		name = g.Name
 	}
-	if _, added := h.Later.Get(MemberGroups, c.Key); added {
+	if MemberGroups.Has(h.Later, key) {
 		return fsm.Revokes(room, "the group "+name+" was added to the room again",
 			SetEntry(Change{Room: jid.MustParse(room), AddGroup: id}))
 	}

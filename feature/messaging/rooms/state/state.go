@@ -44,11 +44,19 @@ const PinsSince = 6
 
 // Tables of this module.
 var (
-	Rooms        = fsm.NewTable[[]byte, []byte]("rooms.rooms", fsm.Naming(fsm.WithAccount, fsm.Confidential))                 // room → RoomRow
-	Affiliations = fsm.NewTable[[]byte, *roomspb.Affiliation]("rooms.affiliations", fsm.ByKey(2, fsm.WithAccount, fsm.Shown)) // room, bare address or domain → Affiliation
-	byUser       = fsm.NewTable[[]byte, []byte]("rooms.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))                   // bare address or domain, room → empty
-	nicks        = fsm.NewTable[[]byte, []byte]("rooms.nicks", fsm.Naming(fsm.WithAccount, fsm.Internal))                     // room, nickname → bare address that it is reserved for
-	counts       = fsm.NewTable[[]byte, []byte]("rooms.counts", fsm.Impersonal)                                               // "persistent" → number of them
+	Rooms        = fsm.NewTable[string, *roomspb.RoomRow]("rooms.rooms", fsm.Naming(fsm.WithAccount, fsm.Confidential))
+	Affiliations = fsm.NewTable[AffiliationKey, *roomspb.Affiliation]("rooms.affiliations", fsm.ByKey(2, fsm.WithAccount, fsm.Shown))
+	byUser       = fsm.NewTable[userRoomKey, fsm.None]("rooms.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))
+	nicks        = fsm.NewTable[nickKey, string]("rooms.nicks", fsm.Naming(fsm.WithAccount, fsm.Internal)) // → bare JID that it is reserved for
+	counts       = fsm.NewTable[string, *roomspb.CountRow]("rooms.counts", fsm.Impersonal)
+)
+
+// AffiliationKey names a room and a bare JID or domain.
+type AffiliationKey struct{ Room, JID string }
+
+type (
+	userRoomKey struct{ JID, Room string }
+	nickKey     struct{ Room, Nick string }
 )
 
 const persistentCount = "persistent"
@@ -199,8 +207,7 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 	if room, err := jid.Parse(body.Room); err != nil || room.Local == "" || !room.IsBare() || room.String() != body.Room {
 		return refuse(fault.BadRequest, "a room has an address such as lobby@conference.example.com")
 	}
-	var row roomspb.RoomRow
-	have := fsm.Load(tx, Rooms, []byte(body.Room), &row)
+	row, have := Rooms.Get(tx, body.Room)
 	if have && body.Create {
 		return refuse(fault.Conflict, "there is such a room already")
 	}
@@ -235,14 +242,14 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 		if !have && body.Config == nil && (body.Federated != nil || body.Invite != "" || len(body.Kicks) > 0) {
 			return refuse(fault.NotFound, "there is no such room")
 		}
-		setRemoteAccess(&row, body)
-		addKicks(&row, body.Kicks, tx.Time())
+		setRemoteAccess(row, body)
+		addKicks(row, body.Kicks, tx.Time())
 	}
 	if tx.Version() >= PinsSince && (body.Pin != "" || len(body.Unpin) > 0) {
 		if !have && body.Config == nil {
 			return refuse(fault.NotFound, "there is no such room")
 		}
-		if setPins(&row, body); len(row.Pins) > MaxPins {
+		if setPins(row, body); len(row.Pins) > MaxPins {
 			return refuse(fault.TooLarge, "the room has the maximum number of pinned messages; unpin one first")
 		}
 	}
@@ -258,17 +265,17 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 		if !have && body.Config == nil {
 			return refuse(fault.NotFound, "there is no such room")
 		}
-		setAwaited(&row, body)
+		setAwaited(row, body)
 	}
 	if tx.Version() >= log.GroupRooms {
-		if err := setOwningGroup(tx, &row, body); err != nil {
+		if err := setOwningGroup(tx, row, body); err != nil {
 			return err
 		}
 	}
 	had := row.Owners
 	for _, a := range body.Affiliations {
 		owners := row.Owners
-		if err := affiliateBy(tx, body.Room, &row, a, body.By); err != nil {
+		if err := affiliateBy(tx, body.Room, row, a, body.By); err != nil {
 			return err
 		}
 		if row.Owners < owners {
@@ -276,7 +283,7 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 		}
 	}
 	if tx.Version() >= log.Departments {
-		if err := setPosters(tx, &row, body); err != nil {
+		if err := setPosters(tx, row, body); err != nil {
 			return err
 		}
 	}
@@ -287,7 +294,7 @@ func set(tx *fsm.Tx, body *roomspb.Set) error {
 		return refuse(fault.Conflict, "a room needs an owner; name another one first")
 	}
 	row.Revision = tx.Index()
-	tx.Save(Rooms, []byte(body.Room), &row)
+	Rooms.Put(tx, body.Room, row)
 	return nil
 }
 
@@ -352,11 +359,7 @@ func countPersistent(tx *fsm.Tx, before, after bool, limit uint32) error {
 	} else {
 		n--
 	}
-	if n == 0 {
-		tx.Delete(counts, []byte(persistentCount))
-		return nil
-	}
-	tx.Save(counts, []byte(persistentCount), &roomspb.CountRow{Count: uint32(n)})
+	counts.PutOrDelete(tx, persistentCount, &roomspb.CountRow{Count: uint32(n)}, n != 0)
 	return nil
 }
 
@@ -376,10 +379,10 @@ func affiliate(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affilia
 	case len(a.Nick) > MaxName || len(a.Reason) > MaxText:
 		return refuse(fault.TooLarge, "the nickname or the reason is too long")
 	}
-	var old roomspb.Affiliation
-	key := fsm.Key(room, a.Jid)
-	if fsm.Load(tx, Affiliations, key, &old) {
-		forgetOne(tx, room, row, &old)
+	key := AffiliationKey{room, a.Jid}
+	old, ok := Affiliations.Get(tx, key)
+	if ok {
+		forgetOne(tx, room, row, old)
 	}
 	if is == None {
 		return nil
@@ -401,10 +404,10 @@ func affiliate(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affilia
 	if is == Owner {
 		row.Owners++
 	}
-	tx.Save(Affiliations, key, a)
-	tx.Put(byUser, fsm.Key(a.Jid, room), nil)
+	Affiliations.Put(tx, key, a)
+	byUser.Add(tx, userRoomKey{a.Jid, room})
 	if a.Nick != "" {
-		tx.Put(nicks, fsm.Key(room, a.Nick), []byte(a.Jid))
+		nicks.Put(tx, nickKey{room, a.Nick}, a.Jid)
 	}
 	return nil
 }
@@ -414,11 +417,11 @@ func forgetOne(tx *fsm.Tx, room string, row *roomspb.RoomRow, a *roomspb.Affilia
 	if Affiliation(a.Affiliation) == Owner {
 		row.Owners--
 	}
-	tx.Delete(Affiliations, fsm.Key(room, a.Jid))
-	tx.Delete(byUser, fsm.Key(a.Jid, room))
-	inviters.delete(tx, fsm.Key(room, a.Jid))
+	Affiliations.Delete(tx, AffiliationKey{room, a.Jid})
+	byUser.Delete(tx, userRoomKey{a.Jid, room})
+	inviters.delete(tx, AffiliationKey{room, a.Jid})
 	if a.Nick != "" {
-		tx.Delete(nicks, fsm.Key(room, a.Nick))
+		nicks.Delete(tx, nickKey{room, a.Nick})
 	}
 }
 
@@ -428,17 +431,15 @@ func destroy(tx *fsm.Tx, body *roomspb.Destroy) error {
 		return nil
 	}
 
-	var row roomspb.RoomRow
-	if !fsm.Load(tx, Rooms, []byte(body.Room), &row) {
+	row, ok := Rooms.Get(tx, body.Room)
+	if !ok {
 		return fault.New(fault.NotFound, "room.destroy", body.Room, "there is no such room")
 	}
 	for _, p := range people(tx, body.Room) {
-		forgetOne(tx, body.Room, &row, &roomspb.Affiliation{Jid: p.JID, Affiliation: uint32(p.Affiliation), Nick: p.Nick})
+		forgetOne(tx, body.Room, row, &roomspb.Affiliation{Jid: p.JID, Affiliation: uint32(p.Affiliation), Nick: p.Nick})
 	}
-	for _, id := range secondParts(tx, MemberGroups, body.Room) {
-		removeGroup(tx, body.Room, id)
-	}
-	tx.Delete(Rooms, []byte(body.Room))
+	removeGroups(tx, body.Room)
+	Rooms.Delete(tx, body.Room)
 	bots.TargetDeleted(tx, body.Room)
 	if row.Config.GetPersistent() {
 		markEnded(tx, body.Room)
@@ -458,21 +459,20 @@ func deleteUser(tx *fsm.Tx, name string) error {
 	groupChats.move(tx, name, "")
 	inviters.move(tx, name, "")
 	for _, room := range roomsOf(tx, name) {
-		var row roomspb.RoomRow
-		var a roomspb.Affiliation
-		if fsm.Load(tx, Rooms, []byte(room), &row) && fsm.Load(tx, Affiliations, fsm.Key(room, name), &a) {
-			forgetOne(tx, room, &row, &a)
+		row, exists := Rooms.Get(tx, room)
+		a, affiliated := Affiliations.Get(tx, AffiliationKey{room, name})
+		if exists && affiliated {
+			forgetOne(tx, room, row, a)
 			row.Revision = tx.Index()
-			tx.Save(Rooms, []byte(room), &row)
+			Rooms.Put(tx, room, row)
 		}
 	}
 	return nil
 }
 
 func roomsOf(r fsm.Reader, name string) (all []string) {
-	r.Scan(byUser, fsm.Prefix(name), nil, func(k, _ []byte) bool {
-		all = append(all, strings.Clone(fsm.SplitKey(k)[1]))
-		return true
-	})
+	for key := range byUser.Keys(r, name) {
+		all = append(all, key.Room)
+	}
 	return all
 }

@@ -32,11 +32,11 @@ type Room struct {
 
 // Get returns a room; false if the log has nothing of it.
 func Get(r fsm.Reader, room jid.JID) (Room, bool) {
-	var row roomspb.RoomRow
-	if !fsm.Load(r, Rooms, []byte(room.Bare().String()), &row) {
+	row, ok := Rooms.Get(r, room.Bare().String())
+	if !ok {
 		return Room{}, false
 	}
-	return decode(room.Bare(), &row), true
+	return decode(room.Bare(), row), true
 }
 
 func decode(room jid.JID, row *roomspb.RoomRow) Room {
@@ -54,15 +54,11 @@ func decode(room jid.JID, row *roomspb.RoomRow) Room {
 
 // Scan calls fn for the rooms in order of address, from the first one after a given address on, until fn returns false.
 func Scan(r fsm.Reader, after string, fn func(Room) bool) {
-	var from []byte
-	if after != "" {
-		from = []byte(after + "\x00")
+	for key, row := range Rooms.Range(r).After(after).All() {
+		if !fn(decode(jid.MustParse(key), row)) {
+			return
+		}
 	}
-	r.Scan(Rooms, nil, from, func(k, v []byte) bool {
-		var row roomspb.RoomRow
-		fsm.Decode(Rooms, v, &row)
-		return fn(decode(jid.MustParse(string(k)), &row))
-	})
 }
 
 // Affiliated returns the rooms in which a user is a member, admin or owner by their own JID or a group, in order of JID.
@@ -82,15 +78,11 @@ func DecodeChange(c fsm.Change) (room jid.JID, gone, ok bool) {
 	if c.Table != Rooms {
 		return jid.JID{}, false, false
 	}
-	return jid.MustParse(string(c.Key)), c.After == nil, true
+	return jid.MustParse(Rooms.KeyOf(c)), c.After == nil, true
 }
 
 // Persistent returns how many persistent rooms there are.
-func Persistent(r fsm.Reader) int {
-	var row roomspb.CountRow
-	fsm.Load(r, counts, []byte(persistentCount), &row)
-	return int(row.Count)
-}
+func Persistent(r fsm.Reader) int { return int(counts.Value(r, persistentCount).Count) }
 
 // PersonOf returns what a user is to a room: by their own JID, or else by their domain, or else by a group.
 func PersonOf(r fsm.Reader, room, who jid.JID) Person {
@@ -100,9 +92,8 @@ func PersonOf(r fsm.Reader, room, who jid.JID) Person {
 // PersonWith is PersonOf for a caller that caches GroupsOf.
 func PersonWith(r fsm.Reader, room, who jid.JID, groupIDs func() []string) Person {
 	for _, name := range []string{who.Bare().String(), who.Domain} {
-		var a roomspb.Affiliation
-		if fsm.Load(r, Affiliations, fsm.Key(room.Bare().String(), name), &a) {
-			return person(&a)
+		if a, ok := Affiliations.Get(r, AffiliationKey{room.Bare().String(), name}); ok {
+			return person(a)
 		}
 	}
 	if inGroup(r, groupIDs(), who) {
@@ -119,7 +110,7 @@ func person(a *roomspb.Affiliation) Person {
 func People(r fsm.Reader, room jid.JID) []Person { return people(r, room.Bare().String()) }
 
 func people(r fsm.Reader, room string) (all []Person) {
-	for _, a := range fsm.Rows[roomspb.Affiliation](r, Affiliations, fsm.Prefix(room)) {
+	for a := range Affiliations.Values(r, room) {
 		all = append(all, person(a))
 	}
 	return all
@@ -135,26 +126,22 @@ func MarkedNick(mark string) string {
 
 // Holder returns for whom a nickname is reserved in a room; false if it is free.
 func Holder(r fsm.Reader, room jid.JID, nick string) (who string, ok bool) {
-	row, ok := r.Get(nicks, fsm.Key(room.Bare().String(), nick))
-	return string(row), ok
+	return nicks.Get(r, nickKey{room.Bare().String(), nick})
 }
 
 // EachReserved calls fn for the reserved nicknames of a room, with the bare JID of the holder.
 func EachReserved(r fsm.Reader, room jid.JID, fn func(nick, holder string)) {
-	r.Scan(nicks, fsm.Prefix(room.Bare().String()), nil, func(k, v []byte) bool {
-		fn(strings.Clone(fsm.SplitKey(k)[1]), string(v))
-		return true
-	})
+	for key, holder := range nicks.All(r, room.Bare().String()) {
+		fn(key.Nick, holder)
+	}
 }
 
 // FormerAffiliation returns the affiliation before a change of the table Affiliations.
 func FormerAffiliation(c fsm.Change) Affiliation {
-	if c.Before == nil {
-		return None
+	if a, ok := Affiliations.Before(c); ok {
+		return Affiliation(a.Affiliation)
 	}
-	var a roomspb.Affiliation
-	fsm.Decode(Affiliations, c.Before, &a)
-	return Affiliation(a.Affiliation)
+	return None
 }
 
 // DecodePerson returns who became something else to which room; ok is false for a change of another table.
@@ -162,19 +149,15 @@ func DecodePerson(c fsm.Change) (room jid.JID, p Person, ok bool) {
 	if c.Table != Affiliations {
 		return jid.JID{}, Person{}, false
 	}
-	parts := fsm.SplitKey(c.Key)
-	if c.After == nil {
-		return jid.MustParse(parts[0]), Person{JID: parts[1], Affiliation: None}, true
+	key := Affiliations.KeyOf(c)
+	if a, ok := Affiliations.After(c); ok {
+		return jid.MustParse(key.Room), person(a), true
 	}
-	var a roomspb.Affiliation
-	fsm.Decode(Affiliations, c.After, &a)
-	return jid.MustParse(parts[0]), person(&a), true
+	return jid.MustParse(key.Room), Person{JID: key.JID, Affiliation: None}, true
 }
 
 // Ownership reports whether a persistent room exists, and whether a user is one of its owners. Both are bare JIDs.
 func Ownership(r fsm.Reader, room, user string) (exists, owner bool) {
-	var row roomspb.RoomRow
-	var a roomspb.Affiliation
-	exists = fsm.Load(r, Rooms, []byte(room), &row) && row.Config.GetPersistent()
-	return exists, exists && fsm.Load(r, Affiliations, fsm.Key(room, user), &a) && Affiliation(a.Affiliation) == Owner
+	exists = Rooms.Value(r, room).Config.GetPersistent()
+	return exists, exists && Affiliation(Affiliations.Value(r, AffiliationKey{room, user}).Affiliation) == Owner
 }
