@@ -36,6 +36,7 @@ import (
 	"muster/feature/identity/roles"
 	"muster/feature/identity/scheme"
 	"muster/feature/identity/sso"
+	"muster/feature/messaging/acknowledgements"
 	"muster/feature/messaging/announcements"
 	"muster/feature/messaging/archive"
 	"muster/feature/messaging/avatar"
@@ -43,6 +44,7 @@ import (
 	"muster/feature/messaging/carbons"
 	"muster/feature/messaging/displayed"
 	"muster/feature/messaging/duties"
+	dutyconversations "muster/feature/messaging/duties/conversations"
 	"muster/feature/messaging/inbox"
 	"muster/feature/messaging/membership"
 	"muster/feature/messaging/message"
@@ -55,6 +57,9 @@ import (
 	pushstate "muster/feature/messaging/push/state"
 	webpush "muster/feature/messaging/push/web"
 	"muster/feature/messaging/rooms"
+	"muster/feature/messaging/rooms/groupcalls"
+	roomimports "muster/feature/messaging/rooms/imports"
+	"muster/feature/messaging/rooms/posters"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/feature/messaging/searchindex"
 	"muster/feature/operations/acme"
@@ -130,7 +135,6 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	deskPhones := callcontrol.New()
 	messages, groups := message.New(archive.Keeps), rooms.New()
 	jingleCalls, meetingLinks := calls.New(presences), meeting.New(jabber.ConferencingURL, groups)
-	groups.UseCalls(jingleCalls)
 	queue := remote.New(movestate.Copied, jingleCalls.FromRemote, messages.PersistFrom, groups.TakeFrom).Observe(nodes.FromRemote).Observe(messages.NoteReturned).OnBounce(messages.Bounced)
 	softphones := softphone.New(queue, jingleCalls.Enabled)
 	federated := federation.New(queue).Contacts(roster.Told)
@@ -179,7 +183,8 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	accounts.UseLDAPWalls(ldap.PrepareImport)
 	singleSignOn := sso.New(staff.Role, ldap)
 	webhooks := bots.New(messages, groups, ldap)
-	onCall := duties.New(groups, messages)
+	dutyRooms := dutyconversations.New(groups)
+	onCall := duties.New(groups, dutyRooms, messages)
 	rosters.UseImportPeers(relayed)
 	conversations := inbox.New(groups)
 	active, auditLog := activity.New(), audit.New()
@@ -193,6 +198,14 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 		groups,          // before presence: it takes what is for rooms
 		multicast.New(), // as well
 		adHoc,           // as well: it reads directed presence
+
+		// The extensions of rooms, whose hooks run in this order.
+		posters.New(groups, people.Groups()),
+		acknowledgements.New(groups, history, records.Recorder()), // before any other MessageStateful: the order of digests is fixed
+		dutyRooms,
+		groupcalls.New(groups, jingleCalls),
+		roomimports.New(groups),
+
 		availability,
 		presences,
 		absences,

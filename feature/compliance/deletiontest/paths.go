@@ -37,7 +37,7 @@ func Paths() []Path {
 		sweep   = "compliance/postgres/retention.go:maintain compliance/postgres/retention.go:step compliance/postgres/deletions.go:unrecord " + discard
 	)
 	return []Path{
-		{Nodes, "archive.max_age", "messaging/message/retention.go:trimAge messaging/message/retention.go:trimPast messaging/message/retention.go:trim messaging/rooms/acknowledgements.go:endedRequests"},
+		{Nodes, "archive.max_age", "messaging/message/retention.go:trimAge messaging/message/retention.go:trimPast messaging/message/retention.go:trim messaging/acknowledgements/acknowledgements.go:endedRequests"},
 		{Nodes, "archive.max_bytes", "messaging/message/retention.go:trimSize messaging/message/retention.go:trimOldest messaging/message/retention.go:keeps"},
 		{Nodes, "compliance.retention", records},
 		{Nodes, "domain:example.com", records},

@@ -10,6 +10,7 @@ import (
 
 	"muster/feature/identity/bots/state"
 	"muster/feature/messaging/rooms"
+	"muster/feature/messaging/rooms/posters"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -175,7 +176,7 @@ func (f *Feature) createWebhook(ctx context.Context, in *NewWebhook) (*Webhook, 
 
 	bot, _ := jid.Parse(in.Bot)
 	if room, ok := roomstate.Get(f.r.State(), to); ok {
-		if why := rooms.WhyNoPosts(f.r.State(), room, bot); why != "" {
+		if why := cmp.Or(posters.WhyNoPosts(f.r.State(), room, bot), rooms.WhyNoPosts(f.r.State(), room, bot)); why != "" {
 			return nil, fault.New(fault.NotAcceptable, "webhook.create", "bot", why)
 		}
 	}

@@ -46,7 +46,7 @@ func (f *Feature) takeMessage(c *router.Ctx, p *stanza.Packet) bool {
 		refuse(roomstate.DutyJoinsNoRoom)
 	case !p.Has(stanza.NSClient, "body"): // such as chat states and receipts
 	default:
-		c.SendAfter(p, func(func(*router.Ctx)) { f.rooms.Ask(c, p, d) }) // keeps it out of a batch, and so in order
+		c.SendAfter(p, func(func(*router.Ctx)) { f.conversations.Ask(c, p, d) }) // keeps it out of a batch, and so in order
 	}
 	return true
 }

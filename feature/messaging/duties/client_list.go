@@ -8,7 +8,7 @@ import (
 
 	"muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
-	"muster/feature/messaging/rooms"
+	"muster/feature/messaging/duties/conversations"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/feature/presence/endtime"
 	"muster/fsm"
@@ -25,13 +25,13 @@ const maxListedMembers = 2000
 // waiting is an open conversation.
 type waiting struct {
 	room jid.JID
-	rooms.Wait
+	conversations.Wait
 }
 
 // byWait returns a duty's open conversations: the longest wait first, and the answered ones last.
 func (f *Feature) byWait(d state.Duty) (all []waiting) {
 	for _, room := range f.openConversations(d) {
-		all = append(all, waiting{room, f.rooms.WaitIn(room)})
+		all = append(all, waiting{room, f.conversations.WaitIn(room)})
 	}
 	slices.SortStableFunc(all, func(a, b waiting) int { return cmp.Compare(a.First-1, b.First-1) }) // 0 wraps around
 	return all
@@ -52,7 +52,7 @@ func (f *Feature) listForClient(c *router.Ctx, iq *stanza.Packet) {
 		}
 
 		b.Open("duty", "", "jid", d.JID.String(), "id", strconv.FormatUint(d.ID, 16), "name", d.Name, "member", strconv.FormatBool(member))
-		if room, exists := f.rooms.ConversationOf(d, me); exists {
+		if room, exists := f.conversations.ConversationOf(d, me); exists {
 			b.Attr("room", room.String())
 		}
 		for _, h := range d.Holders(r) {

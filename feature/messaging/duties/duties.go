@@ -14,6 +14,7 @@ import (
 	"sync/atomic"
 
 	"muster/feature/identity/duties/state"
+	"muster/feature/messaging/duties/conversations"
 	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/message"
 	"muster/feature/messaging/rooms"
@@ -28,16 +29,17 @@ const namespace = jingle.NSDuty
 
 // Feature serves duties.
 type Feature struct {
-	r        *router.Router
-	rooms    *rooms.Feature
-	messages *message.Feature
+	r             *router.Router
+	rooms         *rooms.Feature
+	conversations *conversations.Feature
+	messages      *message.Feature
 
 	escalations atomic.Uint64
 }
 
 // New returns the feature.
-func New(muc *rooms.Feature, messages *message.Feature) *Feature {
-	return &Feature{rooms: muc, messages: messages}
+func New(muc *rooms.Feature, talks *conversations.Feature, messages *message.Feature) *Feature {
+	return &Feature{rooms: muc, conversations: talks, messages: messages}
 }
 
 // Name implements router.Feature.

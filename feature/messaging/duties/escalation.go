@@ -11,7 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"muster/feature/identity/duties/state"
-	"muster/feature/messaging/rooms"
+	"muster/feature/messaging/duties/conversations"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/internal/fault"
@@ -83,7 +83,7 @@ func (f *Feature) escalateIfDue(ctx context.Context, d state.Duty, w waiting) er
 		return err
 	}
 
-	if err := f.rooms.NoteEscalation(ctx, w.room, rooms.Escalation{First: w.First, Vacant: vacant, Alerted: alerted}); err != nil {
+	if err := f.conversations.NoteEscalation(ctx, w.room, conversations.Escalation{First: w.First, Vacant: vacant, Alerted: alerted}); err != nil {
 		return err
 	}
 	f.escalations.Add(1)

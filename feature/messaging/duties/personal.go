@@ -77,7 +77,7 @@ func (f *Feature) startOwn(ctx context.Context, in *ownDuty) (*startedConversati
 		return nil, fault.New(fault.Forbidden, "duty", "duty", router.WallText)
 	}
 
-	room, err := f.rooms.StartConversation(ctx, d, caller)
+	room, err := f.conversations.StartConversation(ctx, d, caller)
 	return &startedConversation{room.String()}, err
 }
 
@@ -129,5 +129,5 @@ func (f *Feature) doneOwn(ctx context.Context, in *ownConversation) (*operation.
 	if d, ok := state.OfRoom(f.r.State(), room); !ok || !f.rooms.Serves(room) || !d.HeldBy(f.r.State(), caller) {
 		return nil, fault.New(fault.Forbidden, "duty", "room", "this room is not a conversation of a duty that you hold")
 	}
-	return &operation.None{}, f.rooms.CloseConversation(ctx, room, caller, in.Seen)
+	return &operation.None{}, f.conversations.CloseConversation(ctx, room, caller, in.Seen)
 }

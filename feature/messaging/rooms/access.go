@@ -1,6 +1,7 @@
 package rooms
 
 import (
+	"cmp"
 	"crypto/subtle"
 	"slices"
 	"strings"
@@ -18,22 +19,23 @@ import (
 var _ = config.Retire(config.Enum("rooms.remote_join", "anyone", []string{"anyone", "invited"}, config.Cluster,
 	"Federated users need an invitation or a membership, unless the room is opened with muster room federation."))
 
-// right is something that a user may be allowed to do with a room.
-type right uint8
+// Right is something that a user may be allowed to do with a room.
+type Right uint8
 
+// The rights.
 const (
-	toList        right = iota // find it in disco#items and in searches
-	toDescribe                 // get its name, description and avatar
-	toStay                     // be an occupant, leaving the password aside
-	toJoin                     // become an occupant
-	toRegister                 // reserve a nickname, which grants membership
-	toRead                     // get its subject, occupants and join history
-	toReadArchive              // query and search its archive (MAM)
-	toSpeak                    // send a message to all occupants
-	toSetSubject
-	toWhisper // send private messages and IQs to occupants
-	toInvite
-	toPin
+	ToList        Right = iota // find it in disco#items and in searches
+	ToDescribe                 // get its name, description and avatar
+	ToStay                     // be an occupant, leaving the password aside
+	ToJoin                     // become an occupant
+	ToRegister                 // reserve a nickname, which grants membership
+	ToRead                     // get its subject, occupants and join history
+	ToReadArchive              // query and search its archive (MAM)
+	ToSpeak                    // send a message to all occupants
+	ToSetSubject
+	ToWhisper // send private messages and IQs to occupants
+	ToInvite
+	ToPin
 )
 
 // access holds the facts about one user and one room that rights depend on.
@@ -41,23 +43,23 @@ type access struct {
 	config      *state.Config
 	affiliation state.Affiliation // effective: includes the domain's, and ownership as a service administrator
 	personal    state.Affiliation // granted to this JID itself
-	role        role              // noRole: not an occupant
+	role        Role              // noRole: not an occupant
 	password    string            // supplied with the request
 	locked      bool              // another user is still creating the room
 	closed      bool              // the user group that the room belongs to is gone
 	walled      bool              // an ethical wall separates the user from an owner or occupant
 	invited     bool              // a federated user with a stored invitation
-	poster      bool              // named in a room for announcements
+	speaker     bool              // named as one in a room with a Voice
 	outsider    bool              // a federated user, and the room is not opened to federation
-	secret      bool              // the room is a conversation with a duty
+	secret      bool              // see Extension.Confidential
 }
 
-func (a access) may(do right) bool { return a.decide(do) == nil }
+func (a access) may(do Right) bool { return a.decide(do) == nil }
 
 // decide is the only place that grants access to a room. It returns the error for the user, or nil.
-func (a access) decide(do right) *stanza.Error {
+func (a access) decide(do Right) *stanza.Error {
 	cfg := a.config
-	member, admin, present := a.affiliation >= state.Member, a.affiliation >= state.Admin, a.role != noRole
+	member, admin, present := a.affiliation >= state.Member, a.affiliation >= state.Admin, a.role != NoRole
 	known := a.affiliation != state.Outcast && (member || present || a.invited)
 	require := func(ok bool, condition stanza.Condition, text string) *stanza.Error {
 		if ok {
@@ -66,11 +68,11 @@ func (a access) decide(do right) *stanza.Error {
 		return stanza.NewError(condition, text)
 	}
 	switch do {
-	case toList:
-		return require(!cfg.Hidden && a.may(toDescribe), stanza.ItemNotFound, "there is no such room")
-	case toDescribe:
+	case ToList:
+		return require(!cfg.Hidden && a.may(ToDescribe), stanza.ItemNotFound, "there is no such room")
+	case ToDescribe:
 		return require(!a.outsider && !a.secret || known, stanza.ItemNotFound, "there is no such room")
-	case toStay:
+	case ToStay:
 		switch {
 		case a.locked:
 			return stanza.NewError(stanza.ItemNotFound, "the room is locked until its owner configures it")
@@ -84,31 +86,31 @@ func (a access) decide(do right) *stanza.Error {
 			return stanza.NewError(stanza.RegistrationRequired, "this room is members-only")
 		}
 		return require(!a.outsider || member || a.invited, stanza.RegistrationRequired, "federated users need an invitation to join this room")
-	case toJoin:
-		if refusal := a.decide(toStay); refusal != nil {
+	case ToJoin:
+		if refusal := a.decide(ToStay); refusal != nil {
 			return refusal
 		}
 		return require(cfg.Password == "" || admin || subtle.ConstantTimeCompare([]byte(a.password), []byte(cfg.Password)) == 1,
 			stanza.NotAuthorized, "this room requires a password")
-	case toRegister:
+	case ToRegister:
 		// Membership is permanent and includes voice, so it must not be derived from a right that can be taken away.
-		gains := cfg.MembersOnly || cfg.Moderated || a.role == visitor
+		gains := cfg.MembersOnly || cfg.Moderated || a.role == Visitor
 		return require(a.personal >= state.Member || a.personal == state.None && !gains && a.admitted(), stanza.NotAllowed, "ask an owner of the room to make you a member")
-	case toRead:
+	case ToRead:
 		return require(a.admitted() && (known || !cfg.Hidden), stanza.Forbidden, "join the room first")
-	case toReadArchive:
-		return require(a.may(toRead) && (!cfg.Unlogged || a.affiliation == state.Owner), stanza.Forbidden, "you may not read this room's archive")
-	case toSpeak:
-		return require(a.role >= participant, stanza.Forbidden, "you have no voice in this room")
-	case toSetSubject:
-		return require(a.role == moderator || cfg.OpenSubject && a.role == participant, stanza.Forbidden, "only moderators may change the subject")
-	case toWhisper:
+	case ToReadArchive:
+		return require(a.may(ToRead) && (!cfg.Unlogged || a.affiliation == state.Owner), stanza.Forbidden, "you may not read this room's archive")
+	case ToSpeak:
+		return require(a.role >= Participant, stanza.Forbidden, "you have no voice in this room")
+	case ToSetSubject:
+		return require(a.role == Moderator || cfg.OpenSubject && a.role == Participant, stanza.Forbidden, "only moderators may change the subject")
+	case ToWhisper:
 		pm := cfg.PrivateMessages
-		return require(pm == pmAnyone && present || pm == pmVoice && a.role >= participant || pm == pmModerators && a.role == moderator,
+		return require(pm == pmAnyone && present || pm == pmVoice && a.role >= Participant || pm == pmModerators && a.role == Moderator,
 			stanza.Forbidden, "you may not send private messages in this room")
-	case toPin:
+	case ToPin:
 		return require(a.role.granted(cfg.Pin), stanza.Forbidden, "you may not pin or unpin messages in this room")
-	case toInvite:
+	case ToInvite:
 		return require(present && (!cfg.MembersOnly || admin || cfg.OpenInvites && member), stanza.Forbidden, "you may not invite to this room")
 	}
 	return stanza.NewError(stanza.Forbidden, "")
@@ -116,18 +118,18 @@ func (a access) decide(do right) *stanza.Error {
 
 // admitted reports whether the user is rightfully in the room, or can see it and could join without further proof.
 func (a access) admitted() bool {
-	if a.role != noRole {
-		return a.may(toStay)
+	if a.role != NoRole {
+		return a.may(ToStay)
 	}
-	return a.may(toJoin) && a.may(toDescribe)
+	return a.may(ToJoin) && a.may(ToDescribe)
 }
 
 // access collects the facts about a user. Any joined client of the account counts as presence in the room.
 func (r *room) access(c *router.Ctx, who jid.JID) access {
 	bare := who.Bare()
 	a := access{config: r.config, affiliation: r.person(c, who).Affiliation, personal: r.personal(c, who),
-		locked: r.locked && bare != r.founder, closed: r.closed, secret: r.isConversation()}
-	a.walled, a.poster = r.walled(c, who, a.personal), r.isPoster(c, who)
+		locked: r.locked && bare != r.founder, closed: r.closed, secret: r.f.isConfidential(r.jid)}
+	a.walled, a.speaker = r.walled(c, who, a.personal), r.isSpeaker(c, who)
 	if s := r.seats[who]; s != nil {
 		a.role = s.who.role
 	} else if own := r.users[bare]; len(own) > 0 {
@@ -139,6 +141,16 @@ func (r *room) access(c *router.Ctx, who jid.JID) access {
 		a.invited = slices.Contains(stored.Invited, bare.String())
 	}
 	return a
+}
+
+// readsMembers reports whether a user, joined or not, may read the member list.
+func (r *room) readsMembers(a access) bool {
+	return r.mayRead(&occupant{is: a.affiliation, role: cmp.Or(a.role, r.roleFor(a.affiliation))}, state.Member)
+}
+
+// isConfidential asks the extensions.
+func (f *Feature) isConfidential(room jid.JID) bool {
+	return slices.ContainsFunc(f.extensions, func(x *Extension) bool { return x.Confidential != nil && x.Confidential(room) })
 }
 
 // occupantAccess is access for the rights that follow from an occupant's role. It reads no state: it runs for every message.
@@ -155,7 +167,7 @@ func (f *Feature) lister(r fsm.Reader, who jid.JID) func(*state.Room) bool {
 			a.affiliation = state.PersonOf(r, room.JID, who).Affiliation
 			a.invited = slices.Contains(room.Invited, who.Bare().String())
 		}
-		return a.may(toList)
+		return a.may(ToList)
 	}
 }
 
@@ -188,7 +200,7 @@ func (r *room) storedPerson(c *router.Ctx, who jid.JID) state.Person {
 // person returns a user's effective affiliation.
 func (r *room) person(c *router.Ctx, who jid.JID) state.Person {
 	p := r.storedPerson(c, who)
-	if who.Bare() == r.founder && !r.row || p.Affiliation != state.Owner && !r.isConversation() && isAdmin(c, who) {
+	if who.Bare() == r.founder && !r.row || p.Affiliation != state.Owner && !r.f.isConfidential(r.jid) && isAdmin(c, who) {
 		p.JID, p.Affiliation = who.Bare().String(), state.Owner
 	}
 	return p
@@ -215,20 +227,20 @@ func isAdmin(c *router.Ctx, who jid.JID) bool {
 }
 
 // joinRole returns the role of a joining user. A muted occupant gets no voice by joining under a second nickname.
-func (r *room) joinRole(a access) role {
-	if a.role == visitor && a.affiliation < state.Admin {
-		return visitor
+func (r *room) joinRole(a access) Role {
+	if a.role == Visitor && a.affiliation < state.Admin {
+		return Visitor
 	}
-	return r.roleOf(a.affiliation, a.poster)
+	return r.roleOf(a.affiliation, a.speaker)
 }
 
 // historyLimit returns the maximum number of history messages on join. A client may exceed
 // the server's default only if the owner set no limit and the archive is readable anyway.
 func (r *room) historyLimit(a access) int {
 	switch {
-	case !a.may(toRead):
+	case !a.may(ToRead):
 		return 0
-	case r.config.History > 0 || !a.may(toReadArchive):
+	case r.config.History > 0 || !a.may(ToReadArchive):
 		return r.historySize()
 	}
 	return maxHistory

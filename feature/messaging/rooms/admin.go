@@ -43,7 +43,7 @@ func (r *room) admin(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 			var do func(c *router.Ctx)
 			if do, refusal = r.grant(c, iq.From, item); refusal == nil {
 				roles = append(roles, do)
-				if item.Attr("role") == noRole.String() {
+				if item.Attr("role") == NoRole.String() {
 					kicks = append(kicks, r.kicksOf(r.nicks[item.Attr("nick")])...)
 				}
 			}
@@ -115,10 +115,10 @@ func (r *room) list(c *router.Ctx, iq *stanza.Packet, item *stanza.Element) {
 	}
 	as, ok := parseRole(item.Attr("role"))
 	switch {
-	case !ok || as == noRole:
+	case !ok || as == NoRole:
 		r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "there is no such list of occupants; specify an affiliation, or the role moderator, participant or visitor"))
 		return
-	case at == nil && by.Affiliation < state.Admin || at != nil && at.who.role != moderator:
+	case at == nil && by.Affiliation < state.Admin || at != nil && at.who.role != Moderator:
 		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "you may not read that list of the room's users: it requires a higher role or affiliation"))
 		return
 	}
@@ -165,7 +165,7 @@ func (r *room) affiliate(c *router.Ctx, from jid.JID, item *stanza.Element, name
 		return p, stanza.NewError(stanza.Forbidden, "only owners may change the admin and owner lists")
 	case is == state.None && have.JID == state.ByGroup:
 		return p, stanza.NewError(stanza.NotAllowed, textMemberByGroup)
-	case r.f.isRoom(who):
+	case r.f.Serves(who):
 		return p, stanza.NewError(stanza.NotAcceptable, "a room cannot be affiliated with a room")
 	}
 	p = state.Person{JID: who.Bare().String(), Affiliation: is, Reason: item.Find(stanza.NSMUCAdmin, "reason").Text()}
@@ -190,18 +190,18 @@ func (r *room) grant(c *router.Ctx, from jid.JID, item *stanza.Element) (func(c 
 	switch {
 	case !ok || nick == "":
 		return nil, stanza.NewError(stanza.BadRequest, "each item requires a nickname and a role")
-	case by < state.Admin && (at == nil || at.who.role != moderator):
+	case by < state.Admin && (at == nil || at.who.role != Moderator):
 		return nil, stanza.NewError(stanza.Forbidden, "only moderators may change an occupant's role")
 	case o == nil:
 		return nil, stanza.NewError(stanza.ItemNotFound, "nobody in the room has this nickname")
 	case o.is > by || o.is >= state.Admin && o.is == by && o.user != from.Bare() && by != state.Owner:
 		return nil, stanza.NewError(stanza.NotAllowed, "this occupant has a higher affiliation than you")
-	case o.is >= state.Admin && as != moderator && as != noRole:
+	case o.is >= state.Admin && as != Moderator && as != NoRole:
 		return nil, stanza.NewError(stanza.NotAllowed, "room admins and owners are always moderators")
-	case (as == moderator || o.role == moderator && as != noRole) && by < state.Admin:
+	case (as == Moderator || o.role == Moderator && as != NoRole) && by < state.Admin:
 		return nil, stanza.NewError(stanza.NotAllowed, "only room admins and owners may grant or revoke the moderator role")
-	case as > visitor && !r.mayPost(c, o):
-		return nil, stanza.NewError(stanza.NotAllowed, textOnlyPosters)
+	case as > Visitor && !r.mayHaveVoice(c, o):
+		return nil, stanza.NewError(stanza.NotAllowed, r.voiceRule().Refusal)
 	}
 	reason, actor := item.Find(stanza.NSMUCAdmin, "reason").Text(), ""
 	if at != nil {
@@ -215,8 +215,8 @@ func (r *room) grant(c *router.Ctx, from jid.JID, item *stanza.Element) (func(c 
 }
 
 // setRole gives an occupant a role; none sends them out (XEP-0045 section 8.2).
-func (r *room) setRole(c *router.Ctx, o *occupant, as role, reason, actor string) {
-	if as == noRole {
+func (r *room) setRole(c *router.Ctx, o *occupant, as Role, reason, actor string) {
+	if as == NoRole {
 		r.expel(c, o, event{codes: []int{isKicked}, reason: reason, actor: actor})
 		return
 	}
@@ -280,7 +280,7 @@ func (r *room) announceAffiliation(c *router.Ctx, p state.Person) {
 			to = append(to, s)
 		}
 	}
-	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Leaf("item", "", "jid", p.JID, "affiliation", p.Affiliation.String(), "role", noRole.String())
+	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Leaf("item", "", "jid", p.JID, "affiliation", p.Affiliation.String(), "role", NoRole.String())
 	r.spread(c, to, r.ofTheMoment(b))
 }
 
@@ -339,11 +339,11 @@ func (r *room) reconfigured(c *router.Ctx) {
 	}
 	for _, o := range slices.Clone(r.occupants) {
 		switch {
-		case !r.occupantAccess(o).may(toStay):
+		case !r.occupantAccess(o).may(ToStay):
 			r.expel(c, o, event{codes: []int{membersOnly}})
-		case r.config.Announcements != old.Announcements:
+		case r.voiceRule() != r.f.voiceRule(old):
 			r.reviewVoice(c, o)
-		case r.config.Moderated != old.Moderated && o.is < state.Member && o.role < moderator && o.role != r.roleFor(o.is):
+		case r.config.Moderated != old.Moderated && o.is < state.Member && o.role < Moderator && o.role != r.roleFor(o.is):
 			o.role = r.roleFor(o.is)
 			r.show(c, o, event{}, nil)
 		}

@@ -80,7 +80,7 @@ func (r *room) listsChanged(c *router.Ctx, p state.Person) {
 		return // nobody keeps them, or this was told
 	}
 	b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser).Raw(versionElement(since, r.version(c)))
-	b.Leaf("item", "", "jid", p.JID, "affiliation", p.Affiliation.String(), "role", noRole.String())
+	b.Leaf("item", "", "jid", p.JID, "affiliation", p.Affiliation.String(), "role", NoRole.String())
 	out := r.ofTheMoment(b)
 	var to []*seat
 	for _, o := range r.occupants {

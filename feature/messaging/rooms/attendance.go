@@ -68,7 +68,7 @@ func (r *room) writeAttendance(c *router.Ctx) {
 }
 
 func (f *Feature) opAttendance(_ context.Context, q *roomsapi.AttendanceQuery) (*roomsapi.Attendance, error) {
-	room, err := f.named("room.attendance", q.Room)
+	room, err := f.ParseRoom("room.attendance", q.Room)
 	if err != nil {
 		return nil, err
 	}

@@ -2,7 +2,6 @@ package rooms
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -11,6 +10,7 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
@@ -183,12 +183,11 @@ func (r *room) tellBackup(c *router.Ctx) {
 	parts, partial := up.split(), false
 	c.Async(func(ctx context.Context) error {
 		for _, part := range parts {
-			body, _ := json.Marshal(part) // texts and numbers
-			answer, err := r.f.r.OldCallNode(ctx, node.id, askCopy, body)
+			answer, err := r.f.r.CallNode(ctx, node.id, askCopy, part)
 			if err != nil {
 				return err
 			}
-			partial = partial || string(answer) == partialCopy
+			partial = partial || answer == partialCopy
 		}
 		return nil
 	}, func(c *router.Ctx, err error) {
@@ -218,9 +217,8 @@ func (r *room) dropOtherCopies(c *router.Ctx) {
 			continue
 		}
 
-		body, _ := json.Marshal(update{Room: r.jid.String(), Begin: true}) // texts
 		c.Async(func(ctx context.Context) error {
-			_, err := r.f.r.OldCallNode(ctx, node, askCopy, body)
+			_, err := r.f.r.CallNode(ctx, node, askCopy, update{Room: r.jid.String(), Begin: true})
 			return err
 		}, func(*router.Ctx, error) {}) // if the node has stopped, its copy is gone
 	}
@@ -231,12 +229,11 @@ func (r *room) dropOtherCopies(c *router.Ctx) {
 const partialCopy = "partial"
 
 // takeCopy notes on the backup who is in a room.
-func (f *Feature) takeCopy(body []byte) []byte {
-	var up update
-	if json.Unmarshal(body, &up) == nil && !f.applyCopy(up) {
-		return []byte(partialCopy)
+func (f *Feature) takeCopy(up update) string {
+	if !f.applyCopy(up) {
+		return partialCopy
 	}
-	return nil
+	return ""
 }
 
 func (f *Feature) applyCopy(up update) (whole bool) {
@@ -323,7 +320,7 @@ func (f *Feature) expireHandover(r *room) {
 
 	ctx, cancel := context.WithTimeout(context.Background(), gatherTime)
 	defer cancel()
-	_, err := f.r.OldCall(ctx, r.jid, askShow, nil) // answered after the room has gathered the copies
+	_, err := f.r.Call(ctx, r.jid, askShow, rpc.None{}) // answered after the room has gathered the copies
 
 	f.mu.Lock()
 	defer f.mu.Unlock()

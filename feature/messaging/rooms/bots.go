@@ -1,7 +1,6 @@
 package rooms
 
 import (
-	"encoding/json"
 	"strings"
 
 	bots "muster/feature/identity/bots/state"
@@ -12,11 +11,10 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
-
-const askPost = "rooms.post"
 
 // botSuffix ends the nickname of every bot.
 const botSuffix = "[bot]"
@@ -31,13 +29,11 @@ type Post struct {
 }
 
 // ModeratorsMentionAll reports whether a room lets its moderators mention everybody.
-func ModeratorsMentionAll(cfg *state.Config) bool { return moderator.granted(cfg.GetMentionAll()) }
+func ModeratorsMentionAll(cfg *state.Config) bool { return Moderator.granted(cfg.GetMentionAll()) }
 
 // WhyNoPosts returns why a local bot cannot post in a room; "" if its affiliation allows it.
 func WhyNoPosts(r fsm.Reader, room state.Room, bot jid.JID) string {
 	switch is := state.PersonOf(r, room.JID, bot).Affiliation; {
-	case room.Config.Announcements && is < state.Admin && !state.IsPoster(r, room.JID, bot):
-		return textBotNoPoster.Text(bot, room.JID, room.JID, bot)
 	case is >= state.Member:
 		return ""
 	case is == state.Outcast, room.Config.MembersOnly, room.Config.Moderated, room.Config.Password != "":
@@ -48,8 +44,6 @@ func WhyNoPosts(r fsm.Reader, room state.Room, bot jid.JID) string {
 
 var textNoPosts = phrase.New("room.no-posts", "%s may not post in %s, so every request would be refused. Make the bot a member: muster room affiliation %s %s member")
 
-var textBotNoPoster = phrase.New("room.bot-no-poster", "%s may not post in %s, which is for announcements. Name the bot as a poster: muster room add-poster %s %s")
-
 type postRequest struct {
 	Post
 	Question []byte
@@ -57,36 +51,37 @@ type postRequest struct {
 
 // Post submits a message with the rights of c's user. done runs when the message is committed or refused.
 func (f *Feature) Post(c *router.Ctx, p *stanza.Packet, post Post, done func(stanzaID []byte, err error)) {
-	body, _ := json.Marshal(postRequest{post, f.keyed(c, &question{packet: p}).encode()}) // cannot fail
-	c.Call(p.To, askPost, body, func(_ *router.Ctx, id []byte, err error) { done(id, err) })
+	request := postRequest{post, f.keyed(c, &question{packet: p}).EncodeRPC()}
+	c.Call(p.To, askPost, request, func(_ *router.Ctx, id []byte, err error) { done(id, err) })
 }
 
-func (f *Feature) takePost(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	var request postRequest
-	if err := json.Unmarshal(body, &request); err != nil {
+func (f *Feature) takePost(c *router.Ctx, request postRequest, reply func([]byte, error)) {
+	q, err := rpc.Decode[question](request.Question)
+	if err != nil {
 		reply(nil, err)
 		return
 	}
-	f.asked(func(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
+	f.dispatch(c, &q, reply, func(c *router.Ctx, r *room, q *question, reply func([]byte, error)) {
 		r.post(c, q, request.Post, func(err error) { reply([]byte(message.CommittedID(c.Messages(), request.Idempotency)), err) })
-	})(c, request.Question, reply)
+	})
 }
 
 func (r *room) post(c *router.Ctx, q *question, post Post, done func(error)) {
-	refuse := func(code fault.Code, text string) { done(fault.New(code, askPost, r.jid.String(), text)) }
+	refuse := func(code fault.Code, text string) { done(fault.New(code, string(askPost), r.jid.String(), text)) }
 	if !r.exists() {
 		refuse(fault.NotFound, "there is no such room")
 		return
 	}
 	p := q.packet
 	a := r.access(c, p.From)
-	if a.role = r.roleOf(a.affiliation, a.poster); a.affiliation >= state.Member {
+	a.role = r.roleOf(a.affiliation, a.speaker)
+	if a.affiliation >= state.Member {
 		a.password = r.config.Password // a bot has no way to supply it
 	}
 	if a.walled {
 		c.Stopped(p, router.ByWall)
 	}
-	for _, needed := range []right{toJoin, toSpeak} {
+	for _, needed := range []Right{ToJoin, ToSpeak} {
 		if refusal := a.decide(needed); refusal != nil {
 			refuse(fault.Forbidden, refusal.Text)
 			return
@@ -100,7 +95,7 @@ func (r *room) post(c *router.Ctx, q *question, post Post, done func(error)) {
 	// An ID of its own keeps the creator's clients from correcting the message or taking it for theirs.
 	id := r.occupantID(c, jid.JID{Local: post.Identity, Domain: r.jid.Domain})
 	content := mention.Enforce(r.sanitize(p), a.role.granted(r.config.MentionAll) || post.ModeratorMentions && ModeratorsMentionAll(r.config))
-	inner := stanza.NewBuilder("").Raw(r.announced(content).Inner).Leaf("bot", stanza.NSBot).Leaf("occupant-id", nsOccupantID, "id", id).Bytes()
+	inner := stanza.NewBuilder("").Raw(r.rewritten(content).Inner).Leaf("bot", stanza.NSBot).Leaf("occupant-id", nsOccupantID, "id", id).Bytes()
 	out := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, p.ID, from, r.jid, inner)
 	r.recordOccupants(c)
 	r.commit(c, out, message.Put{From: p.From.Bare().String(), Idempotency: post.Idempotency, Record: r.attachment(out, p.From, q.key)}, done)

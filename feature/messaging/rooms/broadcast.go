@@ -24,18 +24,18 @@ const shrinkDelay = 5 * time.Second
 // resizeDelay is how long after crossing the threshold a room begins to update its clients.
 const resizeDelay = 400 * time.Millisecond
 
-// nsRooms is the namespace of Muster's MUC extensions.
-const nsRooms = "urn:muster:rooms"
+// Namespace is the namespace of Muster's MUC extensions.
+const Namespace = "urn:muster:rooms"
 
 // largeElement in a self-presence tells the client that its occupant list is incomplete.
-var largeElement = stanza.NewBuilder("").Leaf("large", nsRooms).Bytes()
+var largeElement = stanza.NewBuilder("").Leaf("large", Namespace).Bytes()
 
 // discloses reports whether the room's configuration shows an occupant to others (muc#roomconfig_presencebroadcast).
 func (r *room) discloses(o *occupant) bool { return r.config.Broadcast&o.role.bit() == 0 }
 
 // broadcasts reports whether an occupant's presence should be broadcast.
 func (r *room) broadcasts(o *occupant) bool {
-	return r.discloses(o) && (!r.large || o.role == moderator || o.inCall())
+	return r.discloses(o) && (!r.large || o.role == Moderator || o.activeSeat() != nil)
 }
 
 func (r *room) setBroadcast(o *occupant, on bool) {

@@ -19,9 +19,6 @@ import (
 
 // The room writes the compliance records of its messages, because only it knows the occupants' real JIDs.
 
-// askPrivate is a private message, invitation or decline that must be recorded before it counts as handled.
-const askPrivate = "rooms.private"
-
 // Retries of the record of a join or leave, which has taken place already.
 const (
 	recordTries = 30
@@ -33,7 +30,7 @@ func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
 
 // answerCompliance lets a search find the rooms of an occupant whose join is not in the record.
 func (f *Feature) answerCompliance(reg *router.Registry) {
-	reg.OldOnCallNode(compliance.AskRooms, func(body []byte) (lines []byte) {
+	reg.OnCallNode(compliance.AskRooms, func(body []byte) (lines []byte) {
 		who, _ := jid.Parse(string(body)) // the zero JID is in no room
 		f.mu.Lock()
 		defer f.mu.Unlock()
@@ -47,7 +44,7 @@ func (f *Feature) answerCompliance(reg *router.Registry) {
 // recordsPrivate reports whether a message for single recipients goes to the room as askPrivate.
 func (f *Feature) recordsPrivate(p *stanza.Packet) bool {
 	return p.Kind == stanza.KindMessage && p.Type != stanza.TypeError && p.Type != stanza.TypeGroupchat &&
-		f.recorder.Active() && f.isRoom(p.To) && (p.To.Resource != "" || isMediated(p)) && capture.HasContent(p)
+		f.recorder.Active() && f.Serves(p.To) && (p.To.Resource != "" || isMediated(p)) && capture.HasContent(p)
 }
 
 // isMediated reports whether a message is a mediated invitation or a decline.

@@ -14,7 +14,7 @@ import (
 )
 
 func (f *Feature) opConfigure(ctx context.Context, q *roomsapi.RoomConfigure) (*roomsapi.Done, error) {
-	room, err := f.named("room.configure", q.Room)
+	room, err := f.ParseRoom("room.configure", q.Room)
 	if err != nil {
 		return nil, err
 	}
@@ -26,7 +26,7 @@ func (f *Feature) opConfigure(ctx context.Context, q *roomsapi.RoomConfigure) (*
 	if err := applyOptions(cfg, q); err != nil {
 		return nil, err
 	}
-	return &roomsapi.Done{}, f.change(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent))})
+	return &roomsapi.Done{}, f.Change(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(MaxPersistent))})
 }
 
 // configurationLoss implements operation.Assess.

@@ -33,8 +33,8 @@ var (
 
 var privateMessages, _ = optionNamed("private_messages")
 
-// newConfig is how a room is set up that nobody has configured.
-func newConfig(live *config.Live) *state.Config {
+// NewConfig is how a room is set up that nobody has configured.
+func NewConfig(live *config.Live) *state.Config {
 	cfg := &state.Config{
 		MembersOnly:  live.String(byDefault) == "members",
 		Anonymous:    live.Bool(anonymous),

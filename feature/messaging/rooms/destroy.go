@@ -2,6 +2,7 @@ package rooms
 
 import (
 	"context"
+	"slices"
 	"time"
 
 	message "muster/feature/messaging/message/state"
@@ -11,6 +12,7 @@ import (
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/log"
 	"muster/router"
 )
@@ -33,7 +35,7 @@ func (r *room) emptied(c *router.Ctx) {
 
 // destroyRow deletes the room from the control log. It waits for writes in flight, which would otherwise reach the next room of this name.
 func (r *room) destroyRow(c *router.Ctx, done func(c *router.Ctx, err error), audit ...*log.Entry) {
-	if !r.row && r.writing+r.recording == 0 {
+	if !r.row && r.writing+r.recording == 0 && len(r.extensionRows(c)) == 0 {
 		done(c, nil)
 		return
 	}
@@ -47,9 +49,19 @@ func (r *room) destroyRow(c *router.Ctx, done func(c *router.Ctx, err error), au
 			r.row, r.ending = r.row && res.Err != nil, false
 			done(c, res.Err)
 			r.release(c)
-		}, append([]*log.Entry{state.DestroyEntry(r.jid)}, audit...)...)
+		}, slices.Concat([]*log.Entry{state.DestroyEntry(r.jid)}, r.extensionRows(c), audit)...)
 	}
 	r.written(c)
+}
+
+// extensionRows returns the entries that delete what extensions have stored of the room.
+func (r *room) extensionRows(c *router.Ctx) (entries []*log.Entry) {
+	for _, x := range r.f.extensions {
+		if x.Destroy != nil {
+			entries = append(entries, x.Destroy(c, r.public())...)
+		}
+	}
+	return entries
 }
 
 // written runs afterWrites once no write is in flight.
@@ -141,20 +153,22 @@ func (r *room) sweep(c *router.Ctx, before uint64, keepFiles, imported bool, don
 // cleanTime bounds an administrator's wait for the deletion of a predecessor's messages.
 const cleanTime = 30 * time.Second
 
-// create writes a new room for an administrator. Only the room's actor knows whether messages under that name are leftovers.
-func (f *Feature) create(ctx context.Context, ch state.Change) error {
+// Create writes a new room for an administrator. Only the room's actor knows whether messages under that name are leftovers.
+func (f *Feature) Create(ctx context.Context, ch state.Change) error {
 	if message.MayHaveMessages(f.r.Messages(), ch.Room.String()) {
 		wait, cancel := context.WithTimeout(ctx, cleanTime)
 		defer cancel()
-		if _, err := f.r.OldCall(wait, ch.Room, askClean, nil); err != nil {
+		if _, err := f.r.Call(wait, ch.Room, askClean, rpc.None{}); err != nil {
 			return err
 		}
 	}
-	ch.Create = true
+	ch.Create, ch.Limit = true, int(f.r.Live().Int(MaxPersistent))
 	return f.r.Propose(ctx, state.SetEntry(ch))
 }
 
 // clean answers askClean.
-func (f *Feature) clean(c *router.Ctx, _ []byte, reply func([]byte, error)) {
-	f.in(c, func(c *router.Ctx, r *room) { r.whenClean(c, func(_ *router.Ctx, err error) { reply(nil, err) }) })
+func (f *Feature) clean(c *router.Ctx, _ rpc.None, reply func(rpc.None, error)) {
+	f.in(c, func(c *router.Ctx, r *room) {
+		r.whenClean(c, func(_ *router.Ctx, err error) { reply(rpc.None{}, err) })
+	})
 }

@@ -13,7 +13,7 @@ import (
 type droppedSession struct {
 	user        jid.JID // bare
 	affiliation state.Affiliation
-	role        role
+	role        Role
 	version     version
 	status      []byte
 	welcomed    uint64

@@ -5,14 +5,13 @@ import (
 
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
 
 // A federated user joins only with a stored invitation. Besides the mediated ones (room.invite), a room stores direct
 // invitations.
-
-const askInvite = "rooms.invite"
 
 // invitesPartner returns the local room to which a message directly invites a federated user (XEP-0249).
 func (f *Feature) invitesPartner(p *stanza.Packet) (jid.JID, bool) {
@@ -22,14 +21,14 @@ func (f *Feature) invitesPartner(p *stanza.Packet) (jid.JID, bool) {
 	}
 
 	room, err := jid.Parse(p.Element(x).Attr("jid"))
-	return room.Bare(), err == nil && f.isRoom(room)
+	return room.Bare(), err == nil && f.Serves(room)
 }
 
 // sendDirectInvitation lets the room store the invitation first, because the invitee's client may join at once.
 func (f *Feature) sendDirectInvitation(c *router.Ctx, p *stanza.Packet, room jid.JID) {
-	body := []byte(p.From.Bare().String() + " " + p.To.Bare().String())
+	parties := p.From.Bare().String() + " " + p.To.Bare().String()
 	c.SendAfter(p, func(proceed func(*router.Ctx)) {
-		c.Call(room, askInvite, body, func(c *router.Ctx, _ []byte, err error) {
+		c.Call(room, askInvite, parties, func(c *router.Ctx, _ rpc.None, err error) {
 			if err != nil {
 				c.ReplyFault(p, err)
 				return
@@ -41,21 +40,21 @@ func (f *Feature) sendDirectInvitation(c *router.Ctx, p *stanza.Packet, room jid
 
 // takeDirectInvitation stores the invitation if the inviter is an occupant. It makes nobody a member, and its answer
 // reveals nothing about the room.
-func (f *Feature) takeDirectInvitation(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	from, to, _ := strings.Cut(string(body), " ")
+func (f *Feature) takeDirectInvitation(c *router.Ctx, parties string, reply func(rpc.None, error)) {
+	from, to, _ := strings.Cut(parties, " ")
 	inviter, _ := jid.Parse(from) // the zero JID is no occupant
 	invitee, err := jid.Parse(to)
 	if err != nil {
-		reply(nil, err)
+		reply(rpc.None{}, err)
 		return
 	}
 
 	f.in(c, func(c *router.Ctx, r *room) {
 		if len(r.users[inviter]) == 0 || !r.lacksInvitation(c, invitee) {
-			reply(nil, nil)
+			reply(rpc.None{}, nil)
 			return
 		}
-		r.change(c, state.Change{Invite: to}, func(_ *router.Ctx, err error) { reply(nil, err) })
+		r.change(c, state.Change{Invite: to}, func(_ *router.Ctx, err error) { reply(rpc.None{}, err) })
 	})
 }
 

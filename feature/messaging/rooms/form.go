@@ -4,12 +4,13 @@ import (
 	"muster/router/stanza"
 )
 
-// field renders a field with its values. options are pairs of value and label.
+// field is FormField without options.
 func field(b *stanza.Builder, kind, name, label string, value ...string) {
-	choice(b, kind, name, label, nil, value...)
+	FormField(b, kind, name, label, nil, value...)
 }
 
-func choice(b *stanza.Builder, kind, name, label string, options []string, value ...string) {
+// FormField renders a field of a data form (XEP-0004) with its values. options are pairs of value and label.
+func FormField(b *stanza.Builder, kind, name, label string, options []string, value ...string) {
 	b.Open("field", "", "type", kind, "var", name, "label", label)
 	for _, v := range value {
 		if v != "" {

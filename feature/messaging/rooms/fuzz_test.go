@@ -5,20 +5,21 @@ import (
 
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router/stanza"
 )
 
 // FuzzQuestion: what another node sends is taken or refused, and comes out as it went in.
 func FuzzQuestion(f *testing.F) {
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, "1", jid.MustParse("a@example.com/x"), jid.MustParse("r@conference.example.com"), nil)
-	f.Add((&question{session: 7, input: 8, node: 2, claims: 1, position: 1 << 40, mark: sessionAttr{since: 9, role: moderator, nick: "a b"}.String(), packet: p}).encode())
+	f.Add((&question{session: 7, input: 8, node: 2, claims: 1, position: 1 << 40, mark: sessionAttr{since: 9, role: Moderator, nick: "a b"}.String(), packet: p}).EncodeRPC())
 	f.Add([]byte{1, 2, 3, 4, 5, 200, 1})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		q, err := decodeQuestion(b)
+		q, err := rpc.Decode[question](b)
 		if err != nil {
 			return
 		}
-		again, err := decodeQuestion(q.encode())
+		again, err := rpc.Decode[question](q.EncodeRPC())
 		if err != nil || again.mark != q.mark || again.position != q.position || again.session != q.session || again.packet.From != q.packet.From {
 			t.Errorf("%+v became %+v, %v", q, again, err)
 		}
@@ -28,10 +29,10 @@ func FuzzQuestion(f *testing.F) {
 // FuzzMark: a session's mark for a room is read as it was written.
 func FuzzMark(f *testing.F) {
 	for _, how := range []knowledge{certain, entering, returning} {
-		f.Add(sessionAttr{how: how, since: 1 << 40, role: visitor, owner: true, large: how == certain, nick: "Anna Lee"}.String())
+		f.Add(sessionAttr{how: how, since: 1 << 40, role: Visitor, owner: true, large: how == certain, nick: "Anna Lee"}.String())
 	}
 	f.Add("~ x  y")
-	f.Add(sessionAttr{role: participant, nick: "a:b", version: version{1, 40}, order: stanza.Order{Epoch: 7, Sequence: 99}}.String())
+	f.Add(sessionAttr{role: Participant, nick: "a:b", version: version{1, 40}, order: stanza.Order{Epoch: 7, Sequence: 99}}.String())
 	f.Fuzz(func(t *testing.T, s string) {
 		m, ok := parseSessionAttr(s)
 		if !ok {

@@ -2,7 +2,7 @@ package rooms
 
 import (
 	"context"
-	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -22,9 +22,7 @@ const (
 
 // gather asks the nodes about a room.
 func (f *Feature) gather(ctx context.Context, room jid.JID) map[uint32]present {
-	ask := func(ctx context.Context) map[uint32][]byte {
-		return f.r.OldCallNodes(ctx, askHere, []byte(room.String()))
-	}
+	ask := func(ctx context.Context) map[uint32]present { return f.r.CallNodes(ctx, askHere, room.String()) }
 	return gatherFrom(ctx, ask, f.reachableNodes)
 }
 
@@ -45,7 +43,7 @@ func (f *Feature) reachableNodes() (ids []uint32) {
 
 // gatherFrom repeats the question while the room's last copy may still turn up: the previous node can be slow, or learn
 // of the move later than this one. A room that begins without a copy ends its occupants' sessions.
-func gatherFrom(ctx context.Context, ask func(context.Context) map[uint32][]byte, reachable func() []uint32) map[uint32]present {
+func gatherFrom(ctx context.Context, ask func(context.Context) map[uint32]present, reachable func() []uint32) map[uint32]present {
 	parts := map[uint32]present{}
 	unanswered := func(node uint32) bool {
 		_, answered := parts[node]
@@ -55,12 +53,7 @@ func gatherFrom(ctx context.Context, ask func(context.Context) map[uint32][]byte
 	timeout := gatherTime
 	for delay := firstGatherDelay; ; delay *= 2 {
 		attempt, cancel := context.WithTimeout(ctx, timeout)
-		for node, answer := range ask(attempt) {
-			var part present
-			if json.Unmarshal(answer, &part) == nil {
-				parts[node] = part
-			}
-		}
+		maps.Copy(parts, ask(attempt))
 		cancel()
 
 		running, guests, copies := tally(parts)

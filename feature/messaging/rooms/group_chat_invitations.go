@@ -190,7 +190,7 @@ func (r *room) mayRemind(c *router.Ctx, who jid.JID) bool {
 			return false
 		}
 	}
-	return r.f.r.May(r.jid, router.Contact, who) && r.access(c, who).may(toStay)
+	return r.f.r.May(r.jid, router.Contact, who) && r.access(c, who).may(ToStay)
 }
 
 // reminder waits for an offline member, but stays out of the archive. Its reason is all that some clients show of the title.

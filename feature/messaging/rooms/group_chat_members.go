@@ -14,6 +14,7 @@ import (
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -25,8 +26,6 @@ const (
 
 	// titleLead is how long before its join a client may have read the title. A change in that time sends it status 104.
 	titleLead = 30 * time.Second
-
-	askAdded = "rooms.added" // an administrator has added the member whose JID is the body
 )
 
 // servesAllClients reports whether the room is a group chat with a title, notices and repeated invitations.
@@ -59,7 +58,7 @@ const untitled = "Group chat"
 // groupChatTitle names the other members whom a viewer may see. It is never stored: a name makes the room an ordinary one.
 func (r *room) groupChatTitle(c *router.Ctx, viewer jid.JID) string {
 	a := r.access(c, viewer)
-	if !a.may(toStay) || !r.mayRead(&occupant{is: a.affiliation, role: cmp.Or(a.role, r.roleFor(a.affiliation))}, state.Member) {
+	if !a.may(ToStay) || !r.readsMembers(a) {
 		return untitled
 	}
 
@@ -110,7 +109,7 @@ func (r *room) announceAdded(c *router.Ctx, who jid.JID) {
 	}
 
 	id := rand.Text()
-	inner := stanza.NewBuilder("").Leaf("added", nsRooms, "name", name).Bytes()
+	inner := stanza.NewBuilder("").Leaf("added", Namespace, "name", name).Bytes()
 	notice := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, id, r.jid, r.jid, inner)
 	r.record(c, notice, who, message.Origin{ID: id, To: r.jid.String()}, nil, func(err error) { r.f.noticeEnded(r.jid, who, err) })
 }
@@ -125,24 +124,24 @@ func (f *Feature) noticeEnded(room, who jid.JID, err error) {
 // reportAdded has a group chat announce a member whom an administrator has added.
 func (f *Feature) reportAdded(ctx context.Context, room, who jid.JID) {
 	if state.IsGroupChat(f.r.State(), room) {
-		_, err := f.r.OldCall(ctx, room, askAdded, []byte(who.String()))
+		_, err := f.r.Call(ctx, room, askAdded, who.String())
 		f.noticeEnded(room, who, err)
 	}
 }
 
 // takeAdded answers askAdded.
-func (f *Feature) takeAdded(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	who, _ := jid.Parse(string(body)) // the zero JID is no member
+func (f *Feature) takeAdded(c *router.Ctx, member string, reply func(rpc.None, error)) {
+	who, _ := jid.Parse(member) // the zero JID is no member
 	f.in(c, func(c *router.Ctx, r *room) {
 		r.stopAwaiting(c, who) // an invitation from an earlier membership does not count
 		r.announceAdded(c, who)
-		reply(nil, nil)
+		reply(rpc.None{}, nil)
 	})
 }
 
 // withNoticeText gives a notice a body for the clients that are joined. It returns other messages unchanged.
 func withNoticeText(p *stanza.Packet) *stanza.Packet {
-	added, ok := p.Child(nsRooms, "added")
+	added, ok := p.Child(Namespace, "added")
 	if !ok {
 		return p
 	}

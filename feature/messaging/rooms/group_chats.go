@@ -3,10 +3,8 @@ package rooms
 import (
 	"context"
 	"regexp"
-	"strings"
 	"time"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
@@ -14,6 +12,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -31,15 +30,13 @@ var (
 )
 
 const (
-	askExpire = "rooms.expire" // delete a group chat if it has no messages
-
 	// minGroupChatAge gives the members of a new group chat time to write its first message.
 	minGroupChatAge = 24 * time.Hour
 	expireEvery     = 6 * time.Hour
 )
 
 func groupChatConfig(live *config.Live) *state.Config {
-	cfg := newConfig(live)
+	cfg := NewConfig(live)
 	cfg.Persistent, cfg.MembersOnly, cfg.Hidden, cfg.OpenInvites, cfg.OpenSubject = true, true, true, true, true
 	cfg.Anonymous, cfg.Moderated, cfg.MaxOccupants = false, false, 0
 	return cfg
@@ -59,10 +56,16 @@ func (f *Feature) createsRooms(c *router.Ctx, who jid.JID) bool {
 
 // mayCreate returns why a user of this cluster or a peer may not create the room, or nil.
 func (r *room) mayCreate(c *router.Ctx, who jid.JID) *stanza.Error {
+	for _, x := range r.f.extensions {
+		if x.RefuseCreation != nil {
+			if refusal := x.RefuseCreation(r.public(), who); refusal != nil {
+				return refusal
+			}
+		}
+	}
+
 	live, privileged := r.f.r.Live(), r.f.createsRooms(c, who)
 	switch {
-	case strings.HasPrefix(r.jid.Local, duties.RoomPrefix):
-		return stanza.NewError(stanza.NotAllowed, "there is no such conversation; write to the duty's JID to start one")
 	case !r.isGroupChat(c) && privileged:
 		return nil
 	case !r.isGroupChat(c):
@@ -97,7 +100,7 @@ func (f *Feature) expireGroupChats(ctx context.Context) (_ bool, failed error) {
 		}
 		empty, err := f.archive.IsEmpty(ctx, f.r.Messages(), room)
 		if err == nil && empty {
-			_, err = f.r.OldCall(ctx, room, askExpire, nil)
+			_, err = f.r.Call(ctx, room, askExpire, rpc.None{})
 		}
 		if err != nil {
 			failed = err
@@ -119,10 +122,10 @@ func (f *Feature) expired(where jid.JID) bool {
 }
 
 // expire answers askExpire. Only the room's actor knows whether a message is being written.
-func (f *Feature) expire(c *router.Ctx, _ []byte, reply func([]byte, error)) {
+func (f *Feature) expire(c *router.Ctx, _ rpc.None, reply func(rpc.None, error)) {
 	f.in(c, func(c *router.Ctx, r *room) {
 		if r.writing+r.recording > 0 || !f.expired(r.jid) {
-			reply(nil, nil)
+			reply(rpc.None{}, nil)
 			return
 		}
 		f.endRoom(c, nil, reply)

@@ -29,7 +29,7 @@ func (f *Feature) UseVisibleGroups(v *visible.Groups) { f.visible = v }
 
 // mentionable returns the groups that an occupant may mention. A count would tell who is in a semi-anonymous room.
 func (r *room) mentionable(o *occupant) []visible.Group {
-	if r.f.visible == nil || r.config.Anonymous && o.role != moderator || !r.f.r.IsUser(o.user) {
+	if r.f.visible == nil || r.config.Anonymous && o.role != Moderator || !r.f.r.IsUser(o.user) {
 		return nil
 	}
 	return r.f.visible.All()
@@ -108,7 +108,7 @@ func (r *room) withGroupMentions(c *router.Ctx, o *occupant, out *stanza.Packet,
 		}
 	}
 
-	if len(reached) > maxUnconfirmed && (o.role != moderator || !confirmed) {
+	if len(reached) > maxUnconfirmed && (o.role != Moderator || !confirmed) {
 		return out, nil
 	}
 	return with, nil

@@ -96,21 +96,21 @@ func (f *Feature) createGroupRoom(ctx context.Context, g *state.OwningGroup) err
 		return err
 	}
 
-	cfg := newConfig(f.r.Live())
+	cfg := NewConfig(f.r.Live())
 	cfg.Persistent, cfg.MembersOnly, cfg.Hidden = true, true, true
 	cfg.MaxOccupants = 0
-	limit := int(f.r.Live().Int(maxPersistent))
+	limit := int(f.r.Live().Int(MaxPersistent))
 	if state.Persistent(f.r.State()) >= limit {
 		return fault.New(fault.TooLarge, "room.create", g.Name, "the user group "+g.Name+" has no room, because the limit of persistent rooms is reached; raise "+state.LimitSetting)
 	}
-	return f.writeGroupRoom(ctx, state.Change{Room: room, Config: cfg, Limit: limit, Create: true, OwningGroup: g})
+	return f.writeGroupRoom(ctx, state.Change{Room: room, Config: cfg, Create: true, OwningGroup: g})
 }
 
 // writeGroupRoom commits a change together with its audit entry.
 func (f *Feature) writeGroupRoom(ctx context.Context, change state.Change) error {
 	action, write := "room.follow-group", func(ctx context.Context, ch state.Change) error { return f.r.Propose(ctx, state.SetEntry(ch)) }
 	if change.Create {
-		action, write = "room.create", f.create
+		action, write = "room.create", f.Create
 	} else if change.OwningGroup.Closed {
 		action = "room.close"
 	}
@@ -136,12 +136,12 @@ func (f *Feature) freeRoomJID(g *state.OwningGroup) (jid.JID, error) {
 	words := strings.FieldsFunc(name, func(r rune) bool { return !unicode.IsLetter(r) && !unicode.IsDigit(r) })
 	letters := []rune(strings.Join(words, "-"))
 	stem := string(letters[:min(len(letters), maxGroupRoomName)])
-	if _, _, err := f.roomNamed(stem+"-2", domains[0]); stem == "" || err != nil { // as with mixed writing directions
+	if _, _, err := f.DeriveRoom(stem+"-2", domains[0]); stem == "" || err != nil { // as with mixed writing directions
 		stem = "group"
 	}
 
 	for n, local := 2, stem; ; n, local = n+1, stem+"-"+strconv.Itoa(n) {
-		room, _, err := f.roomNamed(local, domains[0])
+		room, _, err := f.DeriveRoom(local, domains[0])
 		have, taken := state.Get(f.r.State(), room)
 		own := have.OwningGroup.GetId() == g.Id && have.OwningGroup.GetCreated() == g.Created
 		if err != nil || !taken || own {

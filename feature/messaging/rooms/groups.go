@@ -29,33 +29,12 @@ var (
 	textGroupRemoved    = phrase.New("room.group-removed", "The group %s is removed from the room.")
 )
 
-func (f *Feature) roomForGroups(op, name string) (state.Room, error) {
-	where, err := f.named(op, name)
-	if err != nil {
-		return state.Room{}, err
-	}
-	room, ok := state.Get(f.r.State(), where)
-	if !ok {
-		return room, fault.New(fault.NotFound, op, name, "there is no such room")
-	}
-	return room, nil
-}
-
-// memberGroup finds a group whose members may be made members of a room.
-func (f *Feature) memberGroup(name string) (groups.Group, error) {
-	g, err := groups.One(name, groups.Named(f.r.State(), name))
-	if err == nil && g.IsWallGroup() {
-		err = fault.New(fault.NotAllowed, "room.add-group", g.Name, "an ethical wall group cannot grant rights, because compliance officers can change its members; create a group with muster usergroup add")
-	}
-	return g, err
-}
-
 func (f *Feature) opAddGroup(ctx context.Context, q *roomsapi.RoomGroup) (*roomsapi.GroupResult, error) {
-	room, err := f.roomForGroups("room.add-group", q.Room)
+	room, err := f.FindRoom("room.add-group", q.Room)
 	if err != nil {
 		return nil, err
 	}
-	g, err := f.memberGroup(q.Group)
+	g, err := f.MemberGroup(q.Group)
 	if err != nil {
 		return nil, err
 	}
@@ -67,11 +46,11 @@ func (f *Feature) opAddGroup(ctx context.Context, q *roomsapi.RoomGroup) (*rooms
 	if own := int(room.Config.MaxOccupants); own > 0 && own < g.Members && own < int(f.r.Live().Int(maxOccupants)) {
 		said = textGroupAddedTight.Text(g.Name, own)
 	}
-	return &roomsapi.GroupResult{Text: said}, f.change(ctx, state.Change{Room: room.JID, AddGroup: g.ID})
+	return &roomsapi.GroupResult{Text: said}, f.Change(ctx, state.Change{Room: room.JID, AddGroup: g.ID})
 }
 
 func (f *Feature) opRemoveGroup(ctx context.Context, q *roomsapi.RoomGroup) (*roomsapi.GroupResult, error) {
-	room, err := f.roomForGroups("room.remove-group", q.Room)
+	room, err := f.FindRoom("room.remove-group", q.Room)
 	if err != nil {
 		return nil, err
 	}
@@ -89,7 +68,7 @@ func (f *Feature) opRemoveGroup(ctx context.Context, q *roomsapi.RoomGroup) (*ro
 	if g.ID == room.OwningGroup.GetId() {
 		return nil, fault.New(fault.NotAllowed, "room.remove-group", g.Name, textOwningGroup.Text())
 	}
-	return &roomsapi.GroupResult{Text: textGroupRemoved.Text(g.Name)}, f.change(ctx, state.Change{Room: room.JID, RemoveGroup: g.ID})
+	return &roomsapi.GroupResult{Text: textGroupRemoved.Text(g.Name)}, f.Change(ctx, state.Change{Room: room.JID, RemoveGroup: g.ID})
 }
 
 // roomGroupsChanged follows the log: a room has gained or lost a group.

@@ -84,7 +84,7 @@ func (r *room) mayRun(c *router.Ctx, cmd roomCommand, who jid.JID) bool {
 	hidden := cmd.node == listAssigned && r.config.Anonymous
 	a := r.access(c, who)
 	a.locked = false // like disco#info, the list commands work while the room is being created
-	return r.exists() && (a.affiliation >= state.Owner || cmd.all && !hidden && a.may(toRead))
+	return r.exists() && (a.affiliation >= state.Owner || cmd.all && !hidden && a.may(ToRead))
 }
 
 // listCommands shows somebody the commands that are there for them (XEP-0050 section 2.2).
@@ -207,10 +207,10 @@ func (r *room) hatForm(node string) []byte {
 		field(b, "text-single", "hats#uri", address)
 		field(b, "text-single", "hats#hue", "Hue in degrees, from 0 to 360")
 	case destroyHat:
-		choice(b, "list-single", "hats#uri", "Hat", choices)
+		FormField(b, "list-single", "hats#uri", "Hat", choices)
 	case assignHat, unassignHat:
 		field(b, "jid-single", "hats#jid", "User JID")
-		choice(b, "list-single", "hats#uri", "Hat", choices)
+		FormField(b, "list-single", "hats#uri", "Hat", choices)
 	default:
 		field(b, "jid-single", "accountjid", "User JID")
 		field(b, "text-single", "hat", address)

@@ -9,7 +9,6 @@ import (
 	"strings"
 
 	"muster/feature/contacts/visible"
-	acks "muster/feature/messaging/acknowledgements/state"
 	"muster/feature/messaging/archive"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
@@ -117,13 +116,17 @@ func (r *room) request(c *router.Ctx, iq *stanza.Packet) {
 		r.history(c, iq)
 	case stanza.NSPubSub:
 		r.pins(c, iq, el)
-	case nsAcknowledge:
-		r.acknowledgements(c, iq, el)
 	case visible.NS:
 		r.suggestGroups(c, iq, el)
 	case stanza.NSCommands:
 		r.command(c, iq, el)
 	default:
+		for _, x := range r.f.extensions {
+			if x.IQ != nil && x.Namespace == payload.Space {
+				x.IQ(c, r.public(), iq, el)
+				return
+			}
+		}
 		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	}
 }
@@ -131,7 +134,7 @@ func (r *room) request(c *router.Ctx, iq *stanza.Packet) {
 // history reads the room's archive (XEP-0313).
 func (r *room) history(c *router.Ctx, iq *stanza.Packet) {
 	who := r.access(c, iq.From)
-	switch refusal := who.decide(toReadArchive); {
+	switch refusal := who.decide(ToReadArchive); {
 	case !r.exists():
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
 	case refusal != nil:
@@ -144,7 +147,7 @@ func (r *room) history(c *router.Ctx, iq *stanza.Packet) {
 // authors says whose real JIDs a reader of the archive sees. What was posted while the room was semi-anonymous stays so.
 func (r *room) authors(c *router.Ctx, reader access) archive.Authors {
 	stored, _ := state.Get(c.State(), r.jid)
-	all, anonymous := reader.role == moderator || reader.affiliation >= state.Admin, r.config.Anonymous
+	all, anonymous := reader.role == Moderator || reader.affiliation >= state.Admin, r.config.Anonymous
 	return func(m *message.Message) bool { return all || !anonymous && !m.Time.Before(stored.Disclosed) }
 }
 
@@ -159,7 +162,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 		return
 	}
 	who := r.access(c, iq.From)
-	visible := r.exists() && who.may(toDescribe)
+	visible := r.exists() && who.may(ToDescribe)
 	if visible && node != "" {
 		r.commandInfo(c, iq, node)
 		return
@@ -173,7 +176,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if name == "" {
 		name = r.jid.Local
 	}
-	if r.servesAllClients(c) && who.may(toStay) {
+	if r.servesAllClients(c) && who.may(ToStay) {
 		name = r.groupChatTitle(c, iq.From)
 	}
 	b := stanza.NewBuilder("").Open("query", stanza.NSDiscoInfo).Leaf("identity", "", "category", "conference", "type", "text", "name", name)
@@ -186,7 +189,7 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	features := []string{stanza.NSMUC, stanza.NSDiscoInfo, stanza.NSDiscoItems, stanza.NSPing, stanza.NSVCard, stanza.NSRegister, stanza.NSCommands, stanza.NSStanzaID,
 		nsOccupantID, nsSelfPing, nsStableID, nsRequest, nsModerate, nsRetract, nsVersions, nsHats,
 		yes(cfg.Hidden, "muc_hidden", "muc_public"), yes(cfg.MembersOnly, "muc_membersonly", "muc_open"),
-		yes(cfg.Moderated || cfg.Announcements, "muc_moderated", "muc_unmoderated"), yes(cfg.Anonymous, "muc_semianonymous", "muc_nonanonymous"),
+		yes(cfg.Moderated || r.voiceRule() != nil, "muc_moderated", "muc_unmoderated"), yes(cfg.Anonymous, "muc_semianonymous", "muc_nonanonymous"),
 		yes(cfg.Password != "", "muc_passwordprotected", "muc_unsecured"), yes(cfg.Persistent, "muc_persistent", "muc_temporary")}
 	if !cfg.Unlogged {
 		features = append(features, stanza.NSMAM, stanza.NSMAM+"#extended")
@@ -194,20 +197,22 @@ func (r *room) info(c *router.Ctx, iq *stanza.Packet, node string) {
 	if r.large {
 		features = append(features, stanza.NSRSM)
 	}
-	if cfg.MembersOnly && who.may(toRead) && state.HasManyMembers(c.State(), r.jid) {
+	if cfg.MembersOnly && who.may(ToRead) && state.HasManyMembers(c.State(), r.jid) {
 		features = append(features, featureManyMembers)
 	}
-	if cfg.Announcements {
-		features = append(features, featureAnnouncements)
+	for _, x := range r.f.extensions {
+		if x.Features != nil {
+			features = append(features, x.Features(c, r.public(), iq.From)...)
+		}
+		if x.Namespace != "" {
+			features = append(features, x.Namespace)
+		}
 	}
-	if who.may(toRead) && acks.Count(c.Messages(), r.jid.String()) > 0 {
-		features = append(features, featureRequests)
-	}
-	features = append(features, nsAcknowledge, nsPins)
+	features = append(features, nsPins)
 	for _, f := range features {
 		b.Leaf("feature", "", "var", f)
 	}
-	if who.may(toDescribe) {
+	if who.may(ToDescribe) {
 		r.infoForm(c, b, who)
 	}
 	c.Reply(iq.Result(b.Bytes()))
@@ -222,10 +227,10 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 	b.Open("x", stanza.NSData, "type", "result")
 	field(b, "hidden", "FORM_TYPE", "", nsRoomInfo)
 	field(b, "text-single", "muc#roominfo_description", "Description", cfg.Description)
-	if who.may(toRead) {
+	if who.may(ToRead) {
 		field(b, "text-single", "muc#roominfo_subject", "Subject", r.subject.Text)
 	}
-	if who.may(toRead) || who.may(toList) {
+	if who.may(ToRead) || who.may(ToList) {
 		field(b, "text-single", "muc#roominfo_occupants", "Number of occupants", strconv.Itoa(len(r.occupants)))
 	}
 	field(b, "text-single", "muc#roominfo_lang", "Language", cfg.Lang)
@@ -238,7 +243,7 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 	if cfg.Pubsub != "" {
 		field(b, "text-single", prefix+"pubsub", "Publish-subscribe node of the room", cfg.Pubsub)
 	}
-	if !cfg.Anonymous && who.may(toRead) {
+	if !cfg.Anonymous && who.may(ToRead) {
 		field(b, "jid-multi", "muc#roominfo_contactjid", "Owners", r.holders(c, state.Owner)...)
 	}
 	if hash := r.hatsHash(); hash != "" {
@@ -251,7 +256,7 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 		field(b, "text-single", prefix+"roomname", "Name", "")
 	}
 	if stored, _ := state.Get(c.State(), r.jid); !cfg.Anonymous && !stored.Disclosed.IsZero() {
-		field(b, "text-single", "{"+nsRooms+"}disclosed", "Non-anonymous since", stored.Disclosed.Format(stampFormat))
+		field(b, "text-single", "{"+Namespace+"}disclosed", "Non-anonymous since", stored.Disclosed.Format(stampFormat))
 	}
 	for _, name := range []string{"mention_all", "pin_messages"} {
 		o, _ := optionNamed(name)
@@ -263,7 +268,7 @@ func (r *room) infoForm(c *router.Ctx, b *stanza.Builder, who access) {
 func (r *room) items(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 	who, node := r.access(c, iq.From), query.Attr("node")
 	switch {
-	case !r.exists() || !who.may(toDescribe):
+	case !r.exists() || !who.may(ToDescribe):
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
 		return
 	case node == stanza.NSCommands:
@@ -280,7 +285,7 @@ func (r *room) items(c *router.Ctx, iq *stanza.Packet, query *stanza.Element) {
 func (r *room) avatar(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	if iq.Type == stanza.TypeGet {
 		have, _ := state.Get(c.State(), r.jid)
-		if len(have.Avatar) == 0 || !r.access(c, iq.From).may(toDescribe) {
+		if len(have.Avatar) == 0 || !r.access(c, iq.From).may(ToDescribe) {
 			r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "the room has no avatar"))
 			return
 		}
@@ -332,8 +337,8 @@ func (r *room) register(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	switch {
 	case !r.exists():
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
-	case !who.may(toRegister):
-		r.refuse(c, iq, who.decide(toRegister))
+	case !who.may(ToRegister):
+		r.refuse(c, iq, who.decide(ToRegister))
 	case iq.Type == stanza.TypeGet && reserved != "":
 		c.Reply(iq.Result(stanza.NewBuilder("").Open("query", stanza.NSRegister).Leaf("registered", "").TextElement("username", "", reserved).Bytes()))
 	case iq.Type == stanza.TypeGet:
@@ -377,7 +382,7 @@ func (r *room) moderate(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 	id := el.Attr("id")
 	target, found := message.ByID(c.Messages(), r.jid.String(), id)
 	switch {
-	case at == nil || at.who.role != moderator:
+	case at == nil || at.who.role != Moderator:
 		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only moderators may retract other occupants' messages"))
 		return
 	case el.Find(nsRetract, "retract") == nil || !found:

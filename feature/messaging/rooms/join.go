@@ -84,7 +84,7 @@ func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error 
 	have := r.nicks[nick]
 	x, _ := p.Child(stanza.NSMUC, "x")
 	who.password = p.Element(x).Find(stanza.NSMUC, "password").Text()
-	if refusal := who.decide(toJoin); refusal != nil {
+	if refusal := who.decide(ToJoin); refusal != nil {
 		return refusal
 	}
 	switch {
@@ -95,7 +95,25 @@ func (r *room) admit(c *router.Ctx, p *stanza.Packet, who access) *stanza.Error 
 	case have == nil && who.affiliation < state.Admin && len(r.occupants) >= r.capacityFor(who.affiliation == state.Member):
 		return stanza.NewError(stanza.ServiceUnavailable, "the room is full")
 	}
-	return r.refuseCall(p, have, r.joinRole(who))
+
+	var o Occupant
+	if have != nil {
+		o = have.public()
+	}
+	o.Role = r.joinRole(who)
+	return r.refusePresence(o, p)
+}
+
+// refusePresence asks the extensions about a join or a new status.
+func (r *room) refusePresence(o Occupant, p *stanza.Packet) *stanza.Error {
+	for _, x := range r.f.extensions {
+		if x.RefusePresence != nil {
+			if refusal := x.RefusePresence(r.public(), o, p); refusal != nil {
+				return refusal
+			}
+		}
+	}
+	return nil
 }
 
 // capacity is how many may be in the room.

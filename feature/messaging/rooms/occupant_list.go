@@ -27,9 +27,9 @@ func (r *room) listOccupants(c *router.Ctx, iq *stanza.Packet, query *stanza.Ele
 	if paged {
 		list = r.sorted
 	}
-	if !who.may(toRead) {
+	if !who.may(ToRead) {
 		list = nil
-	} else if r.config.Broadcast != 0 && who.role != moderator {
+	} else if r.config.Broadcast != 0 && who.role != Moderator {
 		list = slices.DeleteFunc(slices.Clone(list), func(o *occupant) bool { return !r.discloses(o) })
 	}
 	start, end := 0, len(list)

@@ -2,12 +2,11 @@ package rooms
 
 import (
 	"context"
-	"encoding/json"
+	"maps"
 	"slices"
 	"strings"
 	"time"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/admin/roomsapi"
@@ -15,6 +14,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/log"
 	"muster/router"
 )
@@ -26,16 +26,12 @@ func (f *Feature) Operations() []operation.Operation {
 		roomsapi.OpShow.Handle(f.opShow),
 		roomsapi.OpOccupants.Handle(f.opOccupants),
 		roomsapi.OpAttendance.Handle(f.opAttendance),
-		roomsapi.OpImport.Handle(f.opImport),
 		operation.Assess(roomsapi.OpConfigure.Handle(f.opConfigure), f.configurationLoss),
 		roomsapi.OpCreate.Handle(f.opCreate),
 		roomsapi.OpDestroy.Handle(f.opDestroy),
 		roomsapi.OpAffiliation.Handle(f.opAffiliation),
 		roomsapi.OpAddGroup.Handle(f.opAddGroup),
 		roomsapi.OpRemoveGroup.Handle(f.opRemoveGroup),
-		roomsapi.OpAddPoster.Handle(f.opAddPoster),
-		roomsapi.OpRemovePoster.Handle(f.opRemovePoster),
-		roomsapi.OpAcknowledgements.Handle(f.opAcknowledgements),
 		roomsapi.OpFederation.Handle(f.opFederation),
 	}
 }
@@ -47,24 +43,29 @@ const (
 )
 
 // counts answers how many are in the rooms of this node.
-func (f *Feature) counts([]byte) []byte {
+func (f *Feature) counts(rpc.None) map[string]int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all := make(map[string]int, len(f.open))
 	for room, n := range f.open {
 		all[room.String()] = n
 	}
-	b, _ := json.Marshal(all) // texts and numbers
-	return b
+	return all
+}
+
+// occupancy returns the number of occupants of each room. A node that does not respond has none.
+func (f *Feature) occupancy(ctx context.Context) map[string]int {
+	all := map[string]int{}
+	for _, counts := range f.r.CallNodes(ctx, askCounts, rpc.None{}) {
+		maps.Copy(all, counts)
+	}
+	return all
 }
 
 func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.RoomList, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	counts := map[string]int{}
-	for _, answer := range f.r.OldCallNodes(ctx, askCounts, nil) {
-		_ = json.Unmarshal(answer, &counts) // a node that cannot say has none
-	}
+	counts := f.occupancy(ctx)
 	limit := q.Limit
 	if limit <= 0 {
 		limit = defaultList
@@ -103,7 +104,7 @@ func (f *Feature) lookUp(room jid.JID) (hosted, exists bool) {
 	}
 
 	_, stored := state.Get(f.r.State(), room)
-	return f.isRoom(room), stored || f.r.IsPeerService(room)
+	return f.Serves(room), stored || f.r.IsPeerService(room)
 }
 
 // isSoleOwner reports whether a persistent room would have no owner without a user.
@@ -116,26 +117,14 @@ func (f *Feature) isSoleOwner(r state.Room, user string) bool {
 	return !slices.ContainsFunc(state.People(f.r.State(), r.JID), isOtherOwner)
 }
 
-// shownTo is named for the operations of the reader role. A conversation with a duty says who has consulted it, so
-// it exists only for those who may read the compliance record.
+// shownTo is ParseRoom for the operations of the reader role. A confidential room exists only for those who may read
+// the compliance record.
 func (f *Feature) shownTo(ctx context.Context, op, name string) (jid.JID, error) {
-	room, err := f.named(op, name)
-	if err == nil && duties.IsConversation(room) && !operation.CallerOf(ctx).May(operation.Compliance) {
+	room, err := f.ParseRoom(op, name)
+	if err == nil && f.isConfidential(room) && !operation.CallerOf(ctx).May(operation.Compliance) {
 		return jid.JID{}, fault.New(fault.NotFound, op, name, "there is no such room")
 	}
 	return room, err
-}
-
-// named reads a room's address; it must be one of this cluster's rooms.
-func (f *Feature) named(op, name string) (jid.JID, error) {
-	room, err := jid.Parse(name)
-	if err != nil {
-		return jid.JID{}, fault.New(fault.BadRequest, op, name, `invalid room JID: use a form such as lobby@conference.example.com, without spaces or any of " & ' / : < >`)
-	}
-	if !room.IsBare() || f.r.MessageLog() == nil || !f.isRoom(room) {
-		return jid.JID{}, fault.New(fault.BadRequest, op, name, "a room JID must be in a MUC domain of this cluster, such as lobby@conference.example.com")
-	}
-	return room, nil
 }
 
 func (f *Feature) opShow(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.RoomDetails, error) {
@@ -150,10 +139,14 @@ func (f *Feature) opShow(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.R
 	out := &roomsapi.RoomDetails{Room: q.Room, Options: shownOptions(r.Config), Subject: r.Subject.Text, Password: r.Config.Password != "",
 		Federated: r.Federated, Invited: r.Invited, Created: r.Created, Affiliations: []roomsapi.RoomPerson{}}
 	out.BelongsTo, out.Closed = r.OwningGroup.GetName(), r.OwningGroup.GetClosed()
-	out.Posters = posterNames(f.r.State(), room)
 	out.Groups = groups.Names(f.r.State(), state.GroupsOf(f.r.State(), room))
 	for _, p := range state.People(f.r.State(), room) {
 		out.Affiliations = append(out.Affiliations, roomsapi.RoomPerson{JID: p.JID, Affiliation: p.Affiliation.String(), Nickname: p.Nick})
+	}
+	for _, x := range f.extensions {
+		if x.Show != nil {
+			x.Show(room, out)
+		}
 	}
 	return out, nil
 }
@@ -165,19 +158,18 @@ func (f *Feature) opOccupants(ctx context.Context, q *roomsapi.RoomName) (*rooms
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := f.r.OldCall(ctx, room, askShow, nil)
+	out, err := f.r.Call(ctx, room, askShow, rpc.None{})
 	if err != nil {
 		return nil, err
 	}
-	out := &roomsapi.RoomOccupants{}
-	return out, json.Unmarshal(answer, out)
+	return &out, nil
 }
 
 // show answers who is in the room.
-func (f *Feature) show(c *router.Ctx, _ []byte, reply func([]byte, error)) {
+func (f *Feature) show(c *router.Ctx, _ rpc.None, reply func(roomsapi.RoomOccupants, error)) {
 	f.in(c, func(_ *router.Ctx, r *room) {
 		if !r.exists() {
-			reply(nil, fault.New(fault.NotFound, "room.occupants", r.jid.String(), "there is no such room"))
+			reply(roomsapi.RoomOccupants{}, fault.New(fault.NotFound, "room.occupants", r.jid.String(), "there is no such room"))
 			return
 		}
 		out := roomsapi.RoomOccupants{Occupants: []roomsapi.RoomOccupant{}}
@@ -186,12 +178,12 @@ func (f *Feature) show(c *router.Ctx, _ []byte, reply func([]byte, error)) {
 				out.Occupants = append(out.Occupants, roomsapi.RoomOccupant{Nickname: o.nick, JID: s.jid.String(), Role: o.role.String(), Affiliation: o.is.String(), Away: s.away})
 			}
 		}
-		reply(json.Marshal(out))
+		reply(out, nil)
 	})
 }
 
 func (f *Feature) opCreate(ctx context.Context, q *roomsapi.RoomNew) (*roomsapi.Done, error) {
-	room, err := f.named("room.create", q.Room)
+	room, err := f.ParseRoom("room.create", q.Room)
 	if err != nil {
 		return nil, err
 	}
@@ -202,21 +194,21 @@ func (f *Feature) opCreate(ctx context.Context, q *roomsapi.RoomNew) (*roomsapi.
 	if !f.r.IsMeshUser(owner.Bare()) {
 		return nil, fault.New(fault.NotFound, "room.create", q.Owner, "the owner is not a user of this cluster")
 	}
-	cfg := newConfig(f.r.Live())
+	cfg := NewConfig(f.r.Live())
 	if err := applyToNew(cfg, q); err != nil {
 		return nil, err
 	}
 
 	people := []state.Person{{JID: owner.Bare().String(), Affiliation: state.Owner}}
-	if err := f.create(ctx, state.Change{Room: room, Config: cfg, Limit: int(f.r.Live().Int(maxPersistent)), People: people}); err != nil {
+	if err := f.Create(ctx, state.Change{Room: room, Config: cfg, People: people}); err != nil {
 		return nil, err
 	}
 	f.awaitRoom(ctx, room)
 	return &roomsapi.Done{}, nil
 }
 
-// change commits an administrator's change, and waits until the room has it.
-func (f *Feature) change(ctx context.Context, ch state.Change) error {
+// Change commits an administrator's change, and waits until the room has it.
+func (f *Feature) Change(ctx context.Context, ch state.Change) error {
 	if err := f.r.Propose(ctx, state.SetEntry(ch)); err != nil {
 		return err
 	}
@@ -229,35 +221,35 @@ func (f *Feature) change(ctx context.Context, ch state.Change) error {
 func (f *Feature) awaitRoom(ctx context.Context, room jid.JID) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, _ = f.r.OldCallWhenCurrent(ctx, room, askWake, nil) // the change is committed in any case
+	_, _ = f.r.CallWhenCurrent(ctx, room, askWake, rpc.None{}) // the change is committed in any case
 }
 
 func (f *Feature) opDestroy(ctx context.Context, q *roomsapi.RoomName) (*roomsapi.Done, error) {
-	room, err := f.named("room.destroy", q.Room)
+	room, err := f.ParseRoom("room.destroy", q.Room)
 	if err != nil {
 		return nil, err
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, err = f.r.OldCall(ctx, room, askEnd, operation.Delegate(ctx))
+	_, err = f.r.Call(ctx, room, askEnd, operation.Delegate(ctx))
 	return &roomsapi.Done{}, err
 }
 
 // endRoom ends a room for an administrator.
-func (f *Feature) endRoom(c *router.Ctx, delegated []byte, reply func([]byte, error)) {
+func (f *Feature) endRoom(c *router.Ctx, delegated []byte, reply func(rpc.None, error)) {
 	audit, _ := log.Decode(delegated) // empty without an audit entry
 	audit = slices.DeleteFunc(audit, func(e *log.Entry) bool { return e.Kind != log.AuditEntry })
 
 	f.in(c, func(c *router.Ctx, r *room) {
 		if !r.exists() {
-			reply(nil, fault.New(fault.NotFound, "room.destroy", r.jid.String(), "there is no such room"))
+			reply(rpc.None{}, fault.New(fault.NotFound, "room.destroy", r.jid.String(), "there is no such room"))
 			return
 		}
 		r.destroyRow(c, func(c *router.Ctx, err error) {
 			if err == nil {
 				r.end(c, event{extra: destroyElement("", "", "")})
 			}
-			reply(nil, err)
+			reply(rpc.None{}, err)
 		}, audit...)
 	})
 }
@@ -265,7 +257,7 @@ func (f *Feature) endRoom(c *router.Ctx, delegated []byte, reply func([]byte, er
 var textDomainAffiliation = phrase.New("room.domain-affiliation", "The affiliation of the whole domain %s with %s is now %s. For one user, enter that user's JID.")
 
 func (f *Feature) opAffiliation(ctx context.Context, q *roomsapi.RoomAffiliation) (*roomsapi.Done, error) {
-	room, err := f.named("room.affiliation", q.Room)
+	room, err := f.ParseRoom("room.affiliation", q.Room)
 	if err != nil {
 		return nil, err
 	}
@@ -292,7 +284,7 @@ func (f *Feature) opAffiliation(ctx context.Context, q *roomsapi.RoomAffiliation
 		}
 	}
 
-	if err := f.change(ctx, change); err != nil {
+	if err := f.Change(ctx, change); err != nil {
 		return nil, err
 	}
 	for _, who := range added {
@@ -317,7 +309,7 @@ func (f *Feature) affiliable(room jid.JID, name string, is state.Affiliation) (j
 	who = who.Bare()
 
 	if who.Local != "" && is >= state.Member { // a later account of that name would inherit the rights
-		return f.userNamed(name, "")
+		return f.ParseUser(name, "")
 	}
 	if is != state.None {
 		return who, nil
@@ -336,10 +328,10 @@ func (f *Feature) affiliable(room jid.JID, name string, is state.Affiliation) (j
 }
 
 func (f *Feature) opFederation(ctx context.Context, q *roomsapi.RoomFederation) (*roomsapi.Done, error) {
-	room, err := f.named("room.federation", q.Room)
+	room, err := f.ParseRoom("room.federation", q.Room)
 	if err != nil {
 		return nil, err
 	}
 	open := q.Access == "open"
-	return &roomsapi.Done{}, f.change(ctx, state.Change{Room: room, Federated: &open})
+	return &roomsapi.Done{}, f.Change(ctx, state.Change{Room: room, Federated: &open})
 }

@@ -85,7 +85,7 @@ func (f *Feature) knows(j jid.JID) bool {
 	if known := f.known.Load(); known != nil && *known == j.Domain {
 		return true
 	}
-	if !f.isRoom(j) {
+	if !f.Serves(j) {
 		return false
 	}
 	f.known.Store(&j.Domain)

@@ -43,23 +43,27 @@ func (r *room) configForm(c *router.Ctx, owner jid.JID) []byte {
 	field(b, "text-private", prefix+"roomsecret", "Password", cfg.Password)
 	field(b, "text-single", prefix+"lang", "Language", cfg.Lang)
 	roles := []string{"moderator", "Moderators", "participant", "Participants", "visitor", "Visitors"}
-	choice(b, "list-multi", prefix+"presencebroadcast", "Roles whose presence is broadcast", roles, rolesWithout(cfg.Broadcast)...)
-	choice(b, "list-multi", prefix+"getmemberlist", "Who may read the list of members", roles, rolesWithout(cfg.MemberList)...)
+	FormField(b, "list-multi", prefix+"presencebroadcast", "Roles whose presence is broadcast", roles, rolesWithout(cfg.Broadcast)...)
+	FormField(b, "list-multi", prefix+"getmemberlist", "Who may read the list of members", roles, rolesWithout(cfg.MemberList)...)
 	field(b, "text-single", "muc#maxhistoryfetch", "Number of history messages sent on joining", strconv.Itoa(r.historySize()))
 	field(b, "text-single", prefix+"pubsub", "Publish-subscribe node of the room, such as xmpp:alice@example.com?;node=plans", cfg.Pubsub)
 	field(b, "jid-multi", prefix+"roomadmins", "Administrators", r.holders(c, state.Admin)...)
 	field(b, "jid-multi", prefix+"roomowners", "Owners", r.holders(c, state.Owner)...)
-	r.writePosters(c, b, owner)
+	for _, x := range r.f.extensions {
+		if x.WriteForm != nil {
+			x.WriteForm(c, r.public(), owner, b)
+		}
+	}
 	return b.Bytes()
 }
 
 func (r *room) writeOption(b *stanza.Builder, o option) {
 	switch value := o.text(r.config); {
 	case o.form == fieldWhois:
-		choice(b, "list-single", o.form, "Who can see real JIDs", []string{"anyone", "Everybody", "moderators", "Moderators"}, whois(r.config))
+		FormField(b, "list-single", o.form, "Who can see real JIDs", []string{"anyone", "Everybody", "moderators", "Moderators"}, whois(r.config))
 	case o.form == fieldMaxUsers:
 		most := strconv.Itoa(r.capacity())
-		choice(b, "list-single", o.form, o.Label, []string{most, most, "10", "10", "50", "50", "200", "200", "none", "Server limit"}, most)
+		FormField(b, "list-single", o.form, o.Label, []string{most, most, "10", "10", "50", "50", "200", "200", "none", "Server limit"}, most)
 	case o.IsSwitch():
 		field(b, "boolean", o.form, o.Label, boolean(value == string(operation.On)))
 	case o.Values != nil:
@@ -67,7 +71,7 @@ func (r *room) writeOption(b *stanza.Builder, o option) {
 		for _, v := range o.Values {
 			choices = append(choices, v, cmp.Or(choiceLabels[v], v))
 		}
-		choice(b, "list-single", o.form, o.Label, choices, value)
+		FormField(b, "list-single", o.form, o.Label, choices, value)
 	default:
 		field(b, "text-single", o.form, o.Label, value)
 	}
@@ -118,11 +122,16 @@ func (r *room) read(c *router.Ctx, form stanza.Form, by jid.JID) (ch state.Chang
 	if refusal := cmp.Or(readPassword(cfg, form), readOtherFields(cfg, form)); refusal != nil {
 		return ch, refusal
 	}
-	if ch.Posters, refusal = r.readPosters(c, form, by); refusal != nil {
-		return ch, refusal
+	for _, x := range r.f.extensions {
+		if x.ReadForm != nil {
+			if refusal := x.ReadForm(c, r.public(), by, form, &ch); refusal != nil {
+				return ch, refusal
+			}
+		}
 	}
 
-	ch.People, refusal = r.readPeople(c, form, by)
+	people, refusal := r.readPeople(c, form, by)
+	ch.People = append(ch.People, people...)
 	return ch, refusal
 }
 

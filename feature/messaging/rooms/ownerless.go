@@ -11,10 +11,9 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 )
-
-const askErase = "rooms.erase" // take the next step for a room that state.Ended or state.Abandoned lists
 
 // Ownerless implements ownerless.Source. It finds the conversations of erased askers, and the messages of destroyed rooms.
 func (f *Feature) Ownerless(earlier bool) (ownerless.Content, error) {
@@ -28,12 +27,12 @@ func (f *Feature) Ownerless(earlier bool) (ownerless.Content, error) {
 		find = state.Abandoned
 	}
 	guard := compliance.NewGuard(f.r.State(), nil, time.Now())
-	found := slices.DeleteFunc(find(control), func(room jid.JID) bool { return !f.isRoom(room) || f.keepsConversation(guard, room) })
+	found := slices.DeleteFunc(find(control), func(room jid.JID) bool { return !f.Serves(room) || f.keepsConversation(guard, room) })
 
 	erase := func(ctx context.Context) (failed error) {
 		for _, room := range found {
 			wait, cancel := context.WithTimeout(ctx, cleanTime)
-			_, err := f.r.OldCall(wait, room, askErase, nil)
+			_, err := f.r.Call(wait, room, askErase, rpc.None{})
 			cancel()
 			failed = cmp.Or(failed, err)
 		}
@@ -49,7 +48,7 @@ func (f *Feature) keepsConversation(guard *compliance.Guard, room jid.JID) bool 
 }
 
 // erase answers askErase. Destroying a conversation lists it in state.Ended again, so that a later call confirms the erasure.
-func (f *Feature) erase(c *router.Ctx, _ []byte, reply func([]byte, error)) {
+func (f *Feature) erase(c *router.Ctx, _ rpc.None, reply func(rpc.None, error)) {
 	f.in(c, func(c *router.Ctx, r *room) {
 		endedAt := state.EndedAt(c.State(), r.jid)
 		_, isConversation := state.ConversationOf(c.State(), r.jid)
@@ -57,14 +56,14 @@ func (f *Feature) erase(c *router.Ctx, _ []byte, reply func([]byte, error)) {
 		case isConversation && !f.keepsConversation(compliance.NewGuard(c.State(), nil, time.Now()), r.jid):
 			f.endRoom(c, nil, reply)
 		case isConversation || endedAt == 0:
-			reply(nil, nil)
+			reply(rpc.None{}, nil)
 		default:
 			r.whenClean(c, func(c *router.Ctx, err error) {
 				if err != nil {
-					reply(nil, err)
+					reply(rpc.None{}, err)
 					return
 				}
-				c.Propose(func(_ *router.Ctx, res fsm.Result) { reply(nil, res.Err) }, state.ErasedEntry(r.jid, endedAt))
+				c.Propose(func(_ *router.Ctx, res fsm.Result) { reply(rpc.None{}, res.Err) }, state.ErasedEntry(r.jid, endedAt))
 			})
 		}
 	})

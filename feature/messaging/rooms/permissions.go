@@ -7,6 +7,6 @@ const (
 	byNobody
 )
 
-func (r role) granted(to uint32) bool {
-	return to == byModerators && r == moderator || to == byParticipants && r >= participant
+func (r Role) granted(to uint32) bool {
+	return to == byModerators && r == Moderator || to == byParticipants && r >= Participant
 }

@@ -24,14 +24,14 @@ func (r *room) pins(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
 		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	case !r.exists():
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
-	case !who.may(toRead):
-		r.refuse(c, iq, who.decide(toRead))
+	case !who.may(ToRead):
+		r.refuse(c, iq, who.decide(ToRead))
 	case iq.Type == stanza.TypeGet && action.Local == "items":
 		r.listPins(c, iq)
 	case iq.Type != stanza.TypeSet || action.Local != "publish" && action.Local != "retract" || len(items) != 1 || items[0].Attr("id") == "":
 		r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "publish or retract one item whose ID is the message's stanza ID"))
-	case !who.may(toPin):
-		r.refuse(c, iq, who.decide(toPin))
+	case !who.may(ToPin):
+		r.refuse(c, iq, who.decide(ToPin))
 	case action.Local == "publish":
 		r.pin(c, iq, items[0].Attr("id"))
 	default:
@@ -63,7 +63,7 @@ func (r *room) pin(c *router.Ctx, iq *stanza.Packet, id string) {
 	ids := append(r.pinned(c), id)
 	r.f.archive.Existing(c, ids, func(c *router.Ctx, existing []string, err error) {
 		r.f.in(c, func(c *router.Ctx, r *room) {
-			switch refusal := r.access(c, iq.From).decide(toPin); { // the room may have been destroyed meanwhile
+			switch refusal := r.access(c, iq.From).decide(ToPin); { // the room may have been destroyed meanwhile
 			case err != nil:
 				r.refuse(c, iq, stanza.FromFault(err))
 			case refusal != nil:

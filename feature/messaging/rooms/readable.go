@@ -41,13 +41,13 @@ func (f *Feature) Readable(c *router.Ctx, bookmarked []jid.JID) (all []Readable)
 		})
 	}
 	for where, joined := range candidates {
-		if !f.isRoom(where) {
+		if !f.Serves(where) {
 			continue
 		}
 		r := &room{f: f, jid: where}
 		r.load(c)
 		who := r.access(c, c.User())
-		if who.role = joined.role; (r.row || who.role != noRole) && who.may(toReadArchive) {
+		if who.role = joined.role; (r.row || who.role != NoRole) && who.may(ToReadArchive) {
 			all = append(all, Readable{where, r.occupantID(c, c.User()), []string{joined.nick, state.PersonOf(c.State(), where, c.User()).Nick}, r.authors(c, who), joined.nick != ""})
 		}
 	}

@@ -48,19 +48,38 @@ func (r *room) between(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.Result(nil))
 	case o == nil:
 		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "nobody in the room has this nickname"))
-	case !r.occupantAccess(s.who).may(toWhisper) && !signalsCall(iq, s, o):
+	case !r.occupantAccess(s.who).may(ToWhisper) && !signalsActivity(iq, s, o):
 		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "you may not send IQ requests to other occupants of this room"))
 	case r.open(o) && !c.Router().Accepts(o.user, iq).Passes(): // blocking applies as for private messages
 		r.refuse(c, iq, stanza.NewError(stanza.ServiceUnavailable, ""))
 	default:
 		out := iq.Clone()
-		out.From, out.To = r.jid.WithResource(s.who.nick), r.observeCall(c, iq, s, o)
+		out.From, out.To = r.jid.WithResource(s.who.nick), r.relayTo(c, iq, s, o)
 		if payload.Space == stanza.NSVCard || payload.Space == stanza.NSPubSub { // what the server keeps for them
 			out.To = o.user
 		}
 		r.expectAnswer(relay{out.To, s.who.nick, iq.ID}, iq.From)
 		c.Route(out)
 	}
+}
+
+// signalsActivity reports whether an IQ belongs to the Activity, and is between two of its participants.
+func signalsActivity(iq *stanza.Packet, from *seat, to *occupant) bool {
+	return from.who.activeSeat() == from && to.activeSeat() != nil && to.activity.Signals(iq)
+}
+
+// relayTo shows the extensions a relayed stanza, and returns the occupant's client that receives it if it is an IQ.
+func (r *room) relayTo(c *router.Ctx, p *stanza.Packet, from *seat, to *occupant) jid.JID {
+	client := to.address()
+	for _, x := range r.f.extensions {
+		if x.Relay != nil {
+			chosen := x.Relay(c, p, r.jid.WithResource(from.who.nick), client, !r.open(to))
+			if s := r.seats[chosen]; s != nil && s.who == to {
+				client = chosen
+			}
+		}
+	}
+	return client
 }
 
 // answerTo brings an answer to who asked, as coming from the nickname.

@@ -15,9 +15,9 @@ func (s *seat) isRemote() bool { return s.node == 0 }
 // TakeFrom puts what somebody of another server says in a room, or tells it, to the room, in the place of that sender:
 // false if it is nothing of the kind. Else done runs when the room has it for good, or cannot.
 func (f *Feature) TakeFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.Ctx, number uint64, err error)) bool {
-	about := ""
+	var about Submission
 	switch {
-	case !f.isRoom(p.To):
+	case !f.Serves(p.To):
 	case p.Kind == stanza.KindPresence && (p.Type == "" || p.Type == stanza.TypeUnavailable):
 		about = askPresence
 	case p.MessageType() == stanza.TypeGroupchat && p.To.Resource == "":
@@ -32,7 +32,7 @@ func (f *Feature) TakeFrom(c *router.Ctx, p *stanza.Packet, done func(c *router.
 	if about == askSay {
 		q.input = c.Transfer().ID // identifies a retransmission from a peer cluster
 	}
-	c.OldCallForRemote(p.To.Bare(), about, f.keyed(c, q).encode(), func(c *router.Ctx, _ []byte, err error) { done(c, 0, err) })
+	c.CallForRemote(p.To.Bare(), about, *f.keyed(c, q), func(c *router.Ctx, _ []byte, err error) { done(c, 0, err) })
 	return true
 }
 

@@ -7,6 +7,7 @@ import (
 
 	message "muster/feature/messaging/message/state"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -31,7 +32,7 @@ func keepNotice(c *router.Ctx, at *router.Attached, p *stanza.Packet, x *stanza.
 	p = p.Without(func(ch *stanza.Child) bool { return ch.Space != stanza.NSMUCUser && ch.Space != nsOccupantID })
 	if len(p.Inner) > maxNotice {
 		b := stanza.NewBuilder("").Open("x", stanza.NSMUCUser)
-		b.Leaf("item", "", "affiliation", x.Find(stanza.NSMUCUser, "item").Attr("affiliation"), "role", noRole.String())
+		b.Leaf("item", "", "affiliation", x.Find(stanza.NSMUCUser, "item").Attr("affiliation"), "role", NoRole.String())
 		if destroyed {
 			b.Leaf("destroy", "")
 		}
@@ -60,15 +61,15 @@ func repeatNotices(c *router.Ctx, at *router.Attached) {
 func (f *Feature) noticeConfirmed(room, client jid.JID) {
 	ctx, cancel := context.WithTimeout(context.Background(), reportTime)
 	defer cancel()
-	_, _ = f.r.OldCall(ctx, client, askNoticed, []byte(room.WithResource(client.Resource).String())) // else the client may get it twice
+	_, _ = f.r.Call(ctx, client, askNoticed, room.WithResource(client.Resource).String()) // else the client may get it twice
 }
 
 // dropNotice answers askNoticed.
-func dropNotice(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	if j, err := jid.Parse(string(body)); err == nil {
+func dropNotice(c *router.Ctx, name string, reply func(rpc.None, error)) {
+	if j, err := jid.Parse(name); err == nil {
 		if at := c.SessionByResource(j.Resource); at != nil {
 			_ = c.SetAttr(at, removedKey(j), "") // removing a mark cannot fail
 		}
 	}
-	reply(nil, nil)
+	reply(rpc.None{}, nil)
 }

@@ -109,17 +109,17 @@ func (r *room) review(c *router.Ctx, o *occupant, reason string) {
 	switch {
 	case o.is == state.Outcast:
 		r.expel(c, o, event{codes: []int{isBanned}, reason: reason})
-	case !a.may(toStay), borrowed && !a.may(toJoin): // a service administrator was not asked for the password
+	case !a.may(ToStay), borrowed && !a.may(ToJoin):
 		r.expel(c, o, event{codes: []int{lostRight}})
 	case o.is != was:
-		if o.is >= state.Admin || was >= state.Admin || o.role == visitor && o.is > was {
+		if o.is >= state.Admin || was >= state.Admin || o.role == Visitor && o.is > was {
 			o.role = r.roleFor(o.is)
 		}
-		if r.config.Announcements {
-			o.role = r.roleOf(o.is, a.poster)
+		if r.voiceRule() != nil {
+			o.role = r.roleOf(o.is, a.speaker)
 		}
 		r.show(c, o, event{reason: reason}, nil)
-	case r.config.Announcements:
+	case r.voiceRule() != nil:
 		r.reviewVoice(c, o)
 	}
 }
@@ -128,5 +128,5 @@ func (r *room) review(c *router.Ctx, o *occupant, reason string) {
 // Bans and lost memberships are announced with their own status codes.
 func (r *room) lostInvitation(c *router.Ctx, o *occupant) bool {
 	a := r.access(c, o.address())
-	return a.affiliation == state.None && !r.config.MembersOnly && !a.may(toStay)
+	return a.affiliation == state.None && !r.config.MembersOnly && !a.may(ToStay)
 }

@@ -4,10 +4,47 @@ import (
 	"encoding/binary"
 
 	"muster/feature/messaging/message/origin"
+	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
+)
+
+// Submission is an RPC that takes a client's stanza to a room. See Feature.Submit.
+type Submission = rpc.Actor[question, []byte]
+
+// The RPCs to a room.
+const (
+	askPresence Submission = "rooms.presence" // a client joins, leaves or changes its status
+	askSay      Submission = "rooms.say"      // a message to everybody
+	askPrivate  Submission = "rooms.private"  // a private message, invitation or decline that must be recorded first
+	askBack     Submission = "rooms.back"     // a session that was in the room goes on
+
+	askPost   rpc.Actor[postRequest, []byte]              = "rooms.post" // a bot's message; the response is its archive ID
+	askShow   rpc.Actor[rpc.None, roomsapi.RoomOccupants] = "rooms.show"
+	askReport rpc.Actor[[][]byte, rpc.None]               = "rooms.report" // the membership of sessions, as encoded questions
+	askHeard  rpc.Actor[map[string]uint64, rpc.None]      = "rooms.heard"  // the last message that each client has confirmed
+	askAdmits rpc.Actor[string, string]                   = "rooms.admits" // a user's JID, a space and the password
+	askInvite rpc.Actor[string, rpc.None]                 = "rooms.invite" // the inviter's JID, a space and the invitee's
+	askAdded  rpc.Actor[string, rpc.None]                 = "rooms.added"  // an administrator has added this member
+	askWake   rpc.Actor[rpc.None, rpc.None]               = "rooms.wake"   // the room begins, if it has not
+	askEnd    rpc.Actor[[]byte, rpc.None]                 = "rooms.end"    // destroy it, with the audit entry of operation.Delegate
+	askClean  rpc.Actor[rpc.None, rpc.None]               = "rooms.clean"  // delete the messages of a destroyed room of this name
+	askExpire rpc.Actor[rpc.None, rpc.None]               = "rooms.expire" // delete a group chat if it has no messages
+	askErase  rpc.Actor[rpc.None, rpc.None]               = "rooms.erase"  // take the next step for a room of state.Ended or state.Abandoned
+)
+
+// askNoticed tells a user's actor that a client has confirmed its removal: the room's JID with the client's resource.
+const askNoticed rpc.Actor[string, rpc.None] = "rooms.noticed"
+
+// The RPCs to a node.
+const (
+	askVerify rpc.Node[verification, rpc.None]   = "rooms.verify" // report a session's membership
+	askHere   rpc.Node[string, present]          = "rooms.here"   // which of its sessions are in this room
+	askCopy   rpc.Node[update, string]           = "rooms.copy"   // to a room's backup; the response is "" or partialCopy
+	askCounts rpc.Node[rpc.None, map[string]int] = "rooms.counts" // its rooms, and how many occupants they have
 )
 
 // question is a client's stanza with what the room has to know of the session.
@@ -35,7 +72,8 @@ const (
 	namedQuestion      = 16 // added if the client's name follows the position
 )
 
-func (q *question) encode() []byte {
+// EncodeRPC implements rpc.Encoding.
+func (q *question) EncodeRPC() []byte {
 	b := binary.AppendUvarint(nil, q.session)
 	b = binary.AppendUvarint(b, q.input)
 	b = binary.AppendUvarint(b, uint64(q.node))
@@ -70,18 +108,18 @@ func (q *question) encode() []byte {
 	return stanza.AppendBinary(b, q.packet)
 }
 
-func decodeQuestion(b []byte) (*question, error) {
-	var q question
+// DecodeRPC implements rpc.Encoding.
+func (q *question) DecodeRPC(b []byte) error {
 	var n [6]uint64
 	for i := range n {
 		v, size := binary.Uvarint(b)
 		if size <= 0 {
-			return nil, fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
+			return fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
 		}
 		n[i], b = v, b[size:]
 	}
 	if n[5] > uint64(len(b)) {
-		return nil, fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
+		return fault.New(fault.BadRequest, "rooms.question", "", "malformed question")
 	}
 	q.session, q.input, q.node, q.claims, q.mark = n[0], n[1], uint32(n[2]), n[4], string(b[:n[5]])
 	rest := wire.Reader{B: b[n[5]:]}
@@ -97,7 +135,7 @@ func decodeQuestion(b []byte) (*question, error) {
 	q.ended, q.repeated = n[3] == endedQuestion, n[3] == repeatedQuestion
 	var err error
 	q.packet, err = stanza.DecodeBinary(rest.B)
-	return &q, err
+	return err
 }
 
 // questionOf is about a stanza of c's session.

@@ -3,7 +3,6 @@ package rooms
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -126,10 +125,7 @@ func (f *Feature) look(ctx context.Context, domain string, who jid.JID, w *wish)
 	}
 	ctx, cancel := context.WithTimeout(ctx, gatherTime)
 	defer cancel()
-	users := map[string]int{}
-	for _, answer := range f.r.OldCallNodes(ctx, askCounts, nil) {
-		_ = json.Unmarshal(answer, &users) // a node that cannot say has none
-	}
+	users := f.occupancy(ctx)
 	var all []found
 	listed := f.lister(f.r.State(), who)
 	state.ScanOrdinary(f.r.State(), "", func(r state.Room) bool {
@@ -192,7 +188,7 @@ func searchForm() []byte {
 	field(b, "boolean", "sindescription", "Search in descriptions", "1")
 	field(b, "boolean", "sinaddress", "Search in addresses", "1")
 	field(b, "text-single", "min_users", "Minimum number of occupants", "0")
-	choice(b, "list-single", "key", "Sort by", []string{byUsers, "Number of occupants", byAddress, "Address"}, byUsers)
+	FormField(b, "list-single", "key", "Sort by", []string{byUsers, "Number of occupants", byAddress, "Address"}, byUsers)
 	return b.Bytes()
 }
 

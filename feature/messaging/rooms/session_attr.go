@@ -13,7 +13,7 @@ import (
 type sessionAttr struct {
 	how   knowledge
 	since uint64 // messages up to this number it had when it entered or came back, or does not need
-	role  role
+	role  Role
 	owner bool // of a room that the log may not have
 	large bool // the room was above its threshold
 	nick  string

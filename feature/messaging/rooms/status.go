@@ -21,13 +21,13 @@ func (a appearance) equal(b appearance) bool {
 	return a.address == b.address && bytes.Equal(a.status, b.status)
 }
 
-// appearance is that of the device in the room's call, or else the most recent status with the address of the device
+// appearance is that of the device in the Activity, or else the most recent status with the address of the device
 // that joined first.
 func (o *occupant) appearance() appearance {
 	if len(o.seats) == 0 {
 		return appearance{address: o.user}
 	}
-	if s := o.callSeat(); s != nil {
+	if s := o.activeSeat(); s != nil {
 		return appearance{address: s.jid, status: s.status}
 	}
 
@@ -44,7 +44,31 @@ func (r *room) setStatus(s *seat, status []byte) (changed bool) {
 
 	s.status = status
 	s.updated = r.nextChange().Serial
-	s.takeCallOver()
+	s.takeActivityOver()
 
 	return !before.equal(s.who.appearance())
+}
+
+// activeSeat returns the device with which an occupant takes part in the Activity, or nil.
+func (o *occupant) activeSeat() *seat {
+	if i := slices.IndexFunc(o.seats, o.isActive); i >= 0 {
+		return o.seats[i]
+	}
+	return nil
+}
+
+func (o *occupant) isActive(s *seat) bool { return o.activity != nil && o.activity.In(s.status) }
+
+// takeActivityOver takes an occupant's other devices out of the Activity when one joins: the room shows only one.
+func (s *seat) takeActivityOver() {
+	o := s.who
+	if !o.isActive(s) {
+		return
+	}
+
+	for _, other := range o.seats {
+		if other != s && o.isActive(other) {
+			other.status = o.activity.Without(other.status)
+		}
+	}
 }

@@ -18,7 +18,7 @@ import (
 
 // applyStatusPrivacy runs in the user's actor. It changes the stanza in place, because the router sends it to a peer's room.
 func (f *Feature) applyStatusPrivacy(c *router.Ctx, p *stanza.Packet) {
-	if p.Has(nsRooms, "status-copy") && f.hidesStatus(c, p.To.Bare()) {
+	if p.Has(Namespace, "status-copy") && f.hidesStatus(c, p.To.Bare()) {
 		*p = *p.Without(func(ch *stanza.Child) bool { return ch.Space == stanza.NSClient && ch.Local == "show" })
 	}
 }

@@ -5,8 +5,6 @@ import (
 	"strings"
 	"time"
 
-	duties "muster/feature/identity/duties/state"
-	acks "muster/feature/messaging/acknowledgements/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/rooms/state"
 	compliance "muster/feature/records/state"
@@ -28,7 +26,7 @@ func (f *Feature) UserData() []userdata.Kind {
 	return []userdata.Kind{{Name: "rooms", Access: f.writeAccess}}
 }
 
-// writeAccess writes a user's room messages and acknowledgements, and both sides of her conversations with duties.
+// writeAccess writes a user's room messages, what extensions add, and all messages of her confidential rooms.
 // A position has the last finished room and, within the next one, a JID of the user's and the last message.
 func (f *Feature) writeAccess(ctx context.Context, u *user.User, b *stanza.Builder, after string) (next string, err error) {
 	finished, within, _ := strings.Cut(after, " ")
@@ -38,8 +36,10 @@ func (f *Feature) writeAccess(ctx context.Context, u *user.User, b *stanza.Build
 		return len(rooms) < accessRooms
 	})
 	for _, room := range rooms {
-		if within == "" {
-			f.writeAcknowledgements(b, room.JID, jid.MustParse(u.Name))
+		for _, x := range f.extensions {
+			if x.Export != nil && within == "" {
+				x.Export(room.JID, jid.MustParse(u.Name), b)
+			}
 		}
 		resumed, last, _ := strings.Cut(within, " ")
 		for _, q := range f.ownMessages(room.JID, u) {
@@ -51,7 +51,7 @@ func (f *Feature) writeAccess(ctx context.Context, u *user.User, b *stanza.Build
 			if err != nil {
 				return "", err
 			}
-			writeMessages(b, room, page.Messages)
+			f.writeMessages(b, room, page.Messages)
 			if len(page.Messages) > 0 || !page.Complete {
 				return finished + " " + q.With + " " + page.Last, nil
 			}
@@ -69,7 +69,7 @@ func (f *Feature) writeAccess(ctx context.Context, u *user.User, b *stanza.Build
 func (f *Feature) ownMessages(room jid.JID, u *user.User) (all []message.Query) {
 	control := f.r.State()
 	q := message.Query{Owner: room.String(), Max: accessMessages, MaxBytes: userdata.PartBytes}
-	if duties.IsConversation(room) && state.AskerOf(control, room).String() == u.Name {
+	if f.isConfidential(room) && state.AskerOf(control, room).String() == u.Name {
 		return []message.Query{q}
 	}
 	q.Match = func(m *message.Message) bool { return compliance.PresentName(control, m.From, m.Time) == u.Name }
@@ -87,10 +87,10 @@ func (f *Feature) readPage(ctx context.Context, q message.Query) (page message.P
 	return page, err
 }
 
-func writeMessages(b *stanza.Builder, room state.Room, messages []message.Message) {
+func (f *Feature) writeMessages(b *stanza.Builder, room state.Room, messages []message.Message) {
 	name := room.Config.Name
-	if duties.IsConversation(room.JID) {
-		name = "" // it names the asker, who may be another user
+	if f.isConfidential(room.JID) {
+		name = "" // it names the first member, who may be another user
 	}
 	for _, m := range messages {
 		if p, err := stanza.ParsePacket(m.XML); err == nil {
@@ -98,19 +98,4 @@ func writeMessages(b *stanza.Builder, room state.Room, messages []message.Messag
 			b.Embed(p).Close().Text("\n")
 		}
 	}
-}
-
-func (f *Feature) writeAcknowledgements(b *stanza.Builder, room, who jid.JID) {
-	occupant := occupantID(f.r.State(), room, who)
-	acks.Each(f.r.Messages(), room.String(), func(q acks.Request) {
-		reader, asked := acks.ReaderOf(f.r.Messages(), q.ID, occupant)
-		if !asked {
-			return
-		}
-		b.Open("acknowledgement", userdata.NSAccess, "room", q.Room, "message", q.Message, "asked", q.Time.Format(time.RFC3339))
-		if !reader.Acknowledged.IsZero() {
-			b.Attr("acknowledged", reader.Acknowledged.Format(time.RFC3339))
-		}
-		b.Close().Text("\n")
-	})
 }

@@ -26,11 +26,11 @@ func (r *room) walled(c *router.Ctx, who jid.JID, personal state.Affiliation) bo
 	return personal != state.Owner && slices.ContainsFunc(x.owners, func(owner jid.JID) bool { return !r.f.r.May(who, router.ShareRoom, owner) })
 }
 
-// hidesMember reports whether a list of members omits one for its reader. An owner can name a group as poster, and would
-// otherwise see the members that user search hides, and an asker the holder whom the duty hides.
+// hidesMember reports whether a list of members omits one for its reader. An owner who adds a group would otherwise
+// see the members that user search hides. See also Extension.Confidential.
 func (r *room) hidesMember(c *router.Ctx, member string, reader jid.JID) bool {
 	purpose := router.ShareRoom
-	if r.isConversation() {
+	if r.f.isConfidential(r.jid) {
 		purpose = router.SeeHolder
 	} else if !r.f.r.BehindWall(reader) {
 		return false

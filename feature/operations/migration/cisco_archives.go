@@ -37,7 +37,7 @@ func (b *ciscoBatch) roomArchive(from, room jid.JID, nick string) ciscoArchives 
 	}
 	return ciscoArchives{copies: []message.Past{past}, encode: func(p *stanza.Packet) []byte {
 		p.From = occupant
-		return b.f.rooms.AsArchived(room, author, p).AppendTo(nil)
+		return b.f.asArchived(room, author, p).AppendTo(nil)
 	}}
 }
 

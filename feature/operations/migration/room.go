@@ -10,6 +10,7 @@ import (
 	"time"
 
 	message "muster/feature/messaging/message/state"
+	muc "muster/feature/messaging/rooms"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -29,8 +30,18 @@ type Rooms interface {
 	Serves(room jid.JID) bool
 	// Create creates a persistent room.
 	Create(ctx context.Context, ch rooms.Change) error
-	// AsArchived returns a message as the room would have archived it. author is zero if it is unknown.
-	AsArchived(room, author jid.JID, p *stanza.Packet) *stanza.Packet
+	// Sanitize removes the elements that only the room may send.
+	Sanitize(room jid.JID, p *stanza.Packet) *stanza.Packet
+}
+
+// asArchived returns a message as the room would have archived it. author is zero if it is unknown.
+func (f *Feature) asArchived(room, author jid.JID, p *stanza.Packet) *stanza.Packet {
+	p = f.rooms.Sanitize(room, p)
+	if !author.IsZero() {
+		p = p.With(stanza.NewBuilder("").Leaf("occupant-id", stanza.NSOccupantID, "id", muc.OccupantID(f.r.State(), room, author)).Bytes())
+	}
+	p.To = room
+	return p
 }
 
 // RoomPiece is a part of a room that comes from another server.
@@ -253,7 +264,7 @@ func (im *imported) said(result *stanza.Element) {
 			}
 		}
 	}
-	past.XML = im.f.rooms.AsArchived(im.User, author, p).AppendTo(nil)
+	past.XML = im.f.asArchived(im.User, author, p).AppendTo(nil)
 	if past.ID = result.Attr("id"); message.NumberOf(past.ID) != 0 { // sessions would order live messages by it
 		past.ID = another(past)
 	}

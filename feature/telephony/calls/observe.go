@@ -78,7 +78,7 @@ func (f *Feature) FromRemote(c *router.Ctx, p *stanza.Packet, done func(*router.
 	return false
 }
 
-// ThroughRoom implements rooms.Calls.
+// ThroughRoom implements groupcalls.Calls.
 func (f *Feature) ThroughRoom(c *router.Ctx, p *stanza.Packet, sender, recipient jid.JID, anonymous bool) (device jid.JID) {
 	s, ok := jingle.Read(p)
 	if !ok || !f.tracking() {

@@ -1,9 +1,15 @@
-package rooms
+// Package acknowledgements lets the author of a message in a MUC room ask its readers to confirm that they have read it.
+//
+// Such a message is stored with the list of its readers: the room's members and occupants at that moment. An
+// acknowledgement changes one row. Only the reader's own clients and the author hear of it.
+package acknowledgements
 
 import (
 	"context"
 	"crypto/rand"
 	"fmt"
+	"muster/feature/messaging/archive"
+	"muster/feature/messaging/rooms"
 	"slices"
 	"strconv"
 	"time"
@@ -23,9 +29,6 @@ import (
 	"muster/router/stanza"
 )
 
-// A message that requests acknowledgements is stored with the list of its readers: the room's members and occupants at
-// that moment. An acknowledgement changes one row. Only the reader's own clients and the author hear of it.
-
 const nsAcknowledge = acks.Namespace
 
 // featureRequests tells a client that the room has requests to ask for.
@@ -38,47 +41,98 @@ const (
 	maxClientIDs     = 20                   // of the versions of one message
 )
 
+// Feature extends rooms with acknowledgements.
+type Feature struct {
+	r        *router.Router
+	rooms    *rooms.Feature
+	archive  *archive.Feature
+	recorder *capture.Recorder
+
+	acknowledging chan struct{} // has an element for each acknowledgement that is being written
+}
+
+// New returns the feature.
+func New(muc *rooms.Feature, history *archive.Feature, recorder *capture.Recorder) *Feature {
+	return &Feature{rooms: muc, archive: history, recorder: recorder, acknowledging: make(chan struct{}, maxAcknowledging)}
+}
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "acknowledgements" }
+
 // MessageState implements router.MessageStateful.
 func (*Feature) MessageState() fsm.Module { return acks.Module() }
 
-func (f *Feature) setUpAcknowledgements(reg *router.Registry) {
-	f.acknowledging = make(chan struct{}, maxAcknowledging)
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.r = reg.Router()
+	if f.r.MessageLog() == nil {
+		return nil // no message log: there are no rooms
+	}
+
+	f.rooms.Extend(rooms.Extension{
+		Namespace: nsAcknowledge,
+		Reserved:  true,
+		IQ:        f.answer,
+		Features:  features,
+		Take:      refuseTransient,
+		Complete:  f.addRequest,
+		Export:    f.export,
+	})
 	reg.HandleIQ(router.Account, nsAcknowledge, "acknowledge", f.acknowledgeAtAccount)
 	reg.Watch(acks.Requests, f.requestChanged)
 	reg.Schedule(router.Job{Name: "acknowledgements", Every: time.Hour, Delayed: true, Step: f.deleteEndedRequests})
+	return nil
 }
 
-// withRequest returns a post with its request, and that request's attachment, if the author asks for acknowledgements or
-// corrects a message that did.
-func (r *room) withRequest(c *router.Ctx, o *occupant, out *stanza.Packet, asks bool) (*stanza.Packet, []byte, *stanza.Error) {
-	earlier := r.requestCorrectedBy(c, o, out)
-	if !asks && earlier.ID == "" || !isPost(out) {
-		return out, nil, nil
+func features(c *router.Ctx, r rooms.Room, asker jid.JID) []string {
+	if acks.Count(c.Messages(), r.JID.String()) > 0 && r.Access(c, asker).Check(rooms.ToRead) == nil {
+		return []string{featureRequests}
 	}
-	if r.atRequestLimit(c) {
-		return nil, nil, stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("this room has reached the limit of %d requests for acknowledgement in a year; send the message without one", acks.MaxRequests))
+	return nil
+}
+
+func asks(m *rooms.Message) bool { return m.Sent.Has(nsAcknowledge, "request") }
+
+func refuseTransient(_ *router.Ctx, _ rooms.Room, m *rooms.Message, done func(error)) bool {
+	if !asks(m) || !m.IsTransient() {
+		return false
+	}
+	done(stanza.NewError(stanza.NotAcceptable, "a message that is not stored cannot request acknowledgements"))
+	return true
+}
+
+// addRequest gives a post its request, if the author asks for acknowledgements or corrects a message that did.
+func (f *Feature) addRequest(c *router.Ctx, r rooms.Room, m *rooms.Message) *stanza.Error {
+	earlier := requestCorrectedBy(c, r, m)
+	wanted := asks(m) || earlier.ID != ""
+	if !wanted || !rooms.IsPost(m.Out) {
+		return nil
+	}
+	if atRequestLimit(c, r) {
+		return stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("this room has reached the limit of %d requests for acknowledgement in a year; send the message without one", acks.MaxRequests))
 	}
 
-	people := addMembers(c.State(), r.jid, r.present())
-	delete(people, o.user.String())
+	people := r.Audience(c)
+	delete(people, m.Author.User.String())
 	if len(people) > acks.MaxReaders {
-		return nil, nil, stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("acknowledgement can be requested from at most %d users; send the message without the request", acks.MaxReaders))
+		return stanza.NewError(stanza.NotAcceptable, fmt.Sprintf("acknowledgement can be requested from at most %d users; send the message without the request", acks.MaxReaders))
 	}
 
-	q := acks.Request{ID: rand.Text(), Author: o.id, ClientIDs: withClientIDs(earlier.ClientIDs, out)}
-	out = out.With(stanza.NewBuilder("").Leaf("request", nsAcknowledge, "id", q.ID).Bytes())
-	return out, acks.Attachment(q, earlier.ID, r.readers(c, o.user, people)), nil
+	q := acks.Request{ID: rand.Text(), Author: m.Author.ID, ClientIDs: withClientIDs(earlier.ClientIDs, m.Out)}
+	m.Out = m.Out.With(stanza.NewBuilder("").Leaf("request", nsAcknowledge, "id", q.ID).Bytes())
+	m.Put.Acknowledgement = acks.Attachment(q, earlier.ID, f.readers(c, r, m.Author.User, people))
+	return nil
 }
 
 func isRecent(q acks.Request) bool { return time.Since(q.Time) < requestYear }
 
-func (r *room) atRequestLimit(c *router.Ctx) bool {
-	if acks.Count(c.Messages(), r.jid.String()) < acks.MaxRequests {
+func atRequestLimit(c *router.Ctx, r rooms.Room) bool {
+	if acks.Count(c.Messages(), r.JID.String()) < acks.MaxRequests {
 		return false
 	}
 
 	recent := 0
-	acks.Each(c.Messages(), r.jid.String(), func(q acks.Request) {
+	acks.Each(c.Messages(), r.JID.String(), func(q acks.Request) {
 		if isRecent(q) {
 			recent++
 		}
@@ -87,15 +141,15 @@ func (r *room) atRequestLimit(c *router.Ctx) bool {
 }
 
 // requestCorrectedBy returns the newest open request for the message that an occupant corrects; zero if there is none.
-func (r *room) requestCorrectedBy(c *router.Ctx, o *occupant, p *stanza.Packet) (newest acks.Request) {
-	id := revision.CorrectedID(p)
-	if id == "" || acks.Count(c.Messages(), r.jid.String()) == 0 {
+func requestCorrectedBy(c *router.Ctx, r rooms.Room, m *rooms.Message) (newest acks.Request) {
+	id := revision.CorrectedID(m.Out)
+	if id == "" || acks.Count(c.Messages(), r.JID.String()) == 0 {
 		return newest
 	}
 
-	acks.Each(c.Messages(), r.jid.String(), func(q acks.Request) {
+	acks.Each(c.Messages(), r.JID.String(), func(q acks.Request) {
 		named := q.Message == id || slices.Contains(q.ClientIDs, id)
-		if named && q.Author == o.id && !q.Closed && q.Number > newest.Number {
+		if named && q.Author == m.Author.ID && !q.Closed && q.Number > newest.Number {
 			newest = q
 		}
 	})
@@ -115,17 +169,17 @@ func withClientIDs(earlier []string, p *stanza.Packet) []string {
 }
 
 // readers returns those of some people who can read an author's message.
-func (r *room) readers(c *router.Ctx, author jid.JID, people map[string]bool) (all []acks.Reader) {
+func (f *Feature) readers(c *router.Ctx, r rooms.Room, author jid.JID, people map[string]bool) (all []acks.Reader) {
 	for name := range people { // order: independent rows
 		who := jid.MustParse(name)
-		if !r.f.r.May(author, router.Pick, who) {
+		if !f.r.May(author, router.Pick, who) {
 			continue
 		}
 
-		if present := r.users[who]; len(present) > 0 {
-			all = append(all, acks.Reader{Occupant: present[0].id, JID: name})
+		if present := r.OccupantsOf(who); len(present) > 0 {
+			all = append(all, acks.Reader{Occupant: present[0].ID, JID: name})
 		} else {
-			all = append(all, acks.Reader{Occupant: r.occupantID(c, who), JID: name})
+			all = append(all, acks.Reader{Occupant: rooms.OccupantID(c.State(), r.JID, who), JID: name})
 		}
 	}
 	return all
@@ -139,7 +193,7 @@ func (f *Feature) acknowledgeAtAccount(c *router.Ctx, iq *stanza.Packet) {
 	switch {
 	case !c.Own(): // as for a user who does not exist
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.ServiceUnavailable, "")))
-	case err != nil || !f.isRoom(room) || iq.Type != stanza.TypeSet:
+	case err != nil || !f.rooms.Serves(room) || iq.Type != stanza.TypeSet:
 		c.Reply(iq.ErrorReply(stanza.NewError(stanza.BadRequest, "send an IQ of type set that names a room of this cluster")))
 	default:
 		f.acknowledge(c, iq, room.Bare(), el.Attr("id"))
@@ -163,7 +217,8 @@ func (f *Feature) acknowledge(c *router.Ctx, iq *stanza.Packet, room jid.JID, id
 
 	// Work that holds a session's input is urgent, so a crowd's would start ahead of chat. It would also delay the
 	// reader's own messages.
-	aside(c).Async(write, func(c *router.Ctx, err error) {
+	aside := &router.Ctx{Actor: c.Actor}
+	aside.Async(write, func(c *router.Ctx, err error) {
 		if err != nil {
 			c.ReplyFault(iq, err)
 			return
@@ -181,7 +236,7 @@ func (f *Feature) writeAcknowledgement(ctx context.Context, client, room jid.JID
 	}
 
 	control, reader := f.r.State(), client.Bare()
-	author, occupant := authorOf(control, q), occupantID(control, room, reader)
+	author, occupant := authorOf(control, q), rooms.OccupantID(control, room, reader)
 	if !f.r.May(reader, router.ShareRoom, author) {
 		return nil, fault.New(fault.Forbidden, "room.acknowledge", "", router.WallText)
 	}
@@ -218,6 +273,9 @@ func authorOf(control fsm.Reader, q acks.Request) jid.JID {
 	return author
 }
 
+// counting has the IDs of a room's requests whose author is about to be sent the count.
+type counting map[string]bool
+
 // requestChanged sends an author the count of acknowledgements, at most once in progressPause.
 func (f *Feature) requestChanged(ch fsm.Change) {
 	if ch.After == nil {
@@ -226,36 +284,33 @@ func (f *Feature) requestChanged(ch fsm.Change) {
 
 	key := fsm.SplitKey(ch.Key)
 	f.r.ActiveBackground(jid.MustParse(key[0]), func(c *router.Ctx) {
-		r, id := f.room(c), key[1]
-		if r.counting[id] {
+		due, id := *router.Value(c.Actor, f, func() *counting { return &counting{} }), key[1]
+		if due[id] {
 			return
 		}
 
-		if r.counting == nil {
-			r.counting = map[string]bool{}
-		}
-		r.counting[id] = true
-		r.after(c, progressPause, func(c *router.Ctx) {
-			delete(r.counting, id)
-			r.sendProgress(c, id)
+		due[id] = true
+		c.After(progressPause, func(c *router.Ctx) {
+			f.rooms.In(c, func(c *router.Ctx, r rooms.Room) {
+				delete(due, id)
+				sendProgress(c, r, id)
+			})
 		})
 	})
 }
 
-func (r *room) sendProgress(c *router.Ctx, id string) {
-	q, ok := acks.Get(c.Messages(), r.jid.String(), id)
+func sendProgress(c *router.Ctx, r rooms.Room, id string) {
+	q, ok := acks.Get(c.Messages(), r.JID.String(), id)
 	if !ok || q.Closed {
 		return
 	}
 
 	b := stanza.NewBuilder("").Open("progress", nsAcknowledge, "id", id)
 	writeCounts(b, q)
-	p := stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", r.jid, jid.JID{}, b.Bytes())
-	for _, o := range r.users[authorOf(c.State(), q)] {
-		for _, s := range o.seats {
-			if o.id == q.Author {
-				r.send(c, s, p)
-			}
+	p := stanza.WithInner(stanza.KindMessage, stanza.TypeHeadline, "", r.JID, jid.JID{}, b.Bytes())
+	for _, o := range r.OccupantsOf(authorOf(c.State(), q)) {
+		if o.ID == q.Author {
+			r.Send(c, o, p)
 		}
 	}
 }

@@ -1,9 +1,10 @@
-package rooms
+package acknowledgements
 
 import (
 	"cmp"
 	"context"
 	"fmt"
+	"muster/feature/messaging/rooms"
 	"slices"
 	"strconv"
 	"time"
@@ -21,10 +22,12 @@ import (
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/log"
 	"muster/router"
 	"muster/router/stanza"
+	"muster/router/userdata"
 )
 
 const (
@@ -35,40 +38,43 @@ const (
 
 var textNoRequest = phrase.New("room.no-request", "the room has no such request for acknowledgement; list them with muster room acknowledgements")
 
-// acknowledgements handles the requests of a room's readers and authors.
-func (r *room) acknowledgements(c *router.Ctx, iq *stanza.Packet, el *stanza.Element) {
-	who, isGet := r.access(c, iq.From), iq.Type == stanza.TypeGet
+// answer handles the requests of a room's readers and authors.
+func (f *Feature) answer(c *router.Ctx, r rooms.Room, iq *stanza.Packet, el *stanza.Element) {
+	who, isGet := r.Access(c, iq.From), iq.Type == stanza.TypeGet
+	refusal := who.Check(rooms.ToRead)
 	switch {
 	case el.Local == "acknowledge" && !isGet:
-		r.f.acknowledge(c, iq, r.jid, el.Attr("id"))
-	case !r.exists():
-		r.refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
-	case !who.may(toRead):
-		r.refuse(c, iq, who.decide(toRead))
+		f.acknowledge(c, iq, r.JID, el.Attr("id"))
+	case !r.Exists():
+		r.Refuse(c, iq, stanza.NewError(stanza.ItemNotFound, "there is no such room"))
+	case refusal != nil:
+		r.Refuse(c, iq, refusal)
 	case el.Local == "requests" && isGet:
-		r.listRequests(c, iq, who)
+		f.listRequests(c, r, iq, who)
 	case el.Local == "missing" && isGet:
-		r.withOwnRequest(c, iq, who, el, func(c *router.Ctx, q acks.Request) { r.listMissing(c, iq, who, q, el.Attr("after")) })
+		f.withOwnRequest(c, r, iq, who, el, func(c *router.Ctx, q acks.Request) { f.listMissing(c, r, iq, who, q, el.Attr("after")) })
 	case el.Local == "remind" && !isGet:
-		r.withOwnRequest(c, iq, who, el, func(c *router.Ctx, q acks.Request) { r.remind(c, iq, q) })
+		f.withOwnRequest(c, r, iq, who, el, func(c *router.Ctx, q acks.Request) { f.remind(c, r, iq, q) })
 	default:
-		r.refuse(c, iq, stanza.NewError(stanza.BadRequest, "get requests or missing, or set acknowledge or remind"))
+		r.Refuse(c, iq, stanza.NewError(stanza.BadRequest, "get requests or missing, or set acknowledge or remind"))
 	}
 }
 
 // supervises reports whether a user sees the progress of other authors' requests too.
-func (a access) supervises() bool { return a.role == moderator || a.affiliation >= state.Admin }
+func supervises(a rooms.Access) bool {
+	return a.Role == rooms.Moderator || a.Affiliation >= state.Admin
+}
 
 // listRequests answers with the last year's open requests that ask a user, or whose progress the user may see.
-func (r *room) listRequests(c *router.Ctx, iq *stanza.Packet, who access) {
+func (f *Feature) listRequests(c *router.Ctx, r rooms.Room, iq *stanza.Packet, who rooms.Access) {
 	var concerning []acks.Request
 	var ids []string
 	asked := map[string]acks.Reader{}
-	occupant, control, messages := r.occupantID(c, iq.From), c.State(), c.Messages()
-	seesProgress := func(q acks.Request) bool { return q.Author == occupant || who.supervises() }
+	occupant, control, messages := rooms.OccupantID(c.State(), r.JID, iq.From), c.State(), c.Messages()
+	seesProgress := func(q acks.Request) bool { return q.Author == occupant || supervises(who) }
 
 	read := func(context.Context) error {
-		acks.Each(messages, r.jid.String(), func(q acks.Request) {
+		acks.Each(messages, r.JID.String(), func(q acks.Request) {
 			if q.Closed || !isRecent(q) {
 				return
 			}
@@ -77,7 +83,7 @@ func (r *room) listRequests(c *router.Ctx, iq *stanza.Packet, who access) {
 			if isAsked {
 				asked[q.ID] = reader
 			}
-			if (isAsked || seesProgress(q)) && r.f.r.May(iq.From, router.ShareRoom, authorOf(control, q)) {
+			if (isAsked || seesProgress(q)) && f.r.May(iq.From, router.ShareRoom, authorOf(control, q)) {
 				concerning, ids = append(concerning, q), append(ids, q.Message)
 			}
 		})
@@ -105,7 +111,7 @@ func (r *room) listRequests(c *router.Ctx, iq *stanza.Packet, who access) {
 			}
 			b.Close()
 		}
-		r.replyWith(iq, b)(c, err)
+		r.ReplyWith(iq, b)(c, err)
 	}
 
 	c.Async(read, func(c *router.Ctx, err error) {
@@ -113,31 +119,31 @@ func (r *room) listRequests(c *router.Ctx, iq *stanza.Packet, who access) {
 			write(c, nil, err)
 			return
 		}
-		r.f.archive.Existing(c, ids, write)
+		f.archive.Existing(c, ids, write)
 	})
 }
 
 func byNumber(a, b acks.Request) int { return cmp.Compare(a.Number, b.Number) }
 
 // withOwnRequest runs fn if a request is open, its message exists, and the sender is its author or a moderator.
-func (r *room) withOwnRequest(c *router.Ctx, iq *stanza.Packet, who access, el *stanza.Element, fn func(*router.Ctx, acks.Request)) {
+func (f *Feature) withOwnRequest(c *router.Ctx, r rooms.Room, iq *stanza.Packet, who rooms.Access, el *stanza.Element, fn func(*router.Ctx, acks.Request)) {
 	ended := stanza.NewError(stanza.ItemNotFound, "the message was corrected or deleted")
-	q, ok := acks.Get(c.Messages(), r.jid.String(), el.Attr("id"))
+	q, ok := acks.Get(c.Messages(), r.JID.String(), el.Attr("id"))
 	if !ok || q.Closed {
-		r.refuse(c, iq, ended)
+		r.Refuse(c, iq, ended)
 		return
 	}
-	if q.Author != r.occupantID(c, iq.From) && !who.supervises() {
-		r.refuse(c, iq, stanza.NewError(stanza.Forbidden, "only the author and the room's moderators may do that"))
+	if q.Author != rooms.OccupantID(c.State(), r.JID, iq.From) && !supervises(who) {
+		r.Refuse(c, iq, stanza.NewError(stanza.Forbidden, "only the author and the room's moderators may do that"))
 		return
 	}
 
-	r.f.archive.Existing(c, []string{q.Message}, func(c *router.Ctx, existing []string, err error) {
+	f.archive.Existing(c, []string{q.Message}, func(c *router.Ctx, existing []string, err error) {
 		switch {
 		case err != nil:
-			r.refuse(c, iq, stanza.FromFault(err))
+			r.Refuse(c, iq, stanza.FromFault(err))
 		case len(existing) == 0:
-			r.refuse(c, iq, ended)
+			r.Refuse(c, iq, ended)
 		default:
 			fn(c, q)
 		}
@@ -147,12 +153,12 @@ func (r *room) withOwnRequest(c *router.Ctx, iq *stanza.Packet, who access, el *
 // accountOf returns the present JID of a reader; false if the account was deleted.
 func accountOf(control fsm.Reader, q acks.Request, reader acks.Reader) (jid.JID, bool) {
 	who, err := jid.Parse(compliance.PresentName(control, reader.JID, q.Time))
-	return who, err == nil && !user.IsAlias(who.String()) && occupantID(control, jid.MustParse(q.Room), who) == reader.Occupant
+	return who, err == nil && !user.IsAlias(who.String()) && rooms.OccupantID(control, jid.MustParse(q.Room), who) == reader.Occupant
 }
 
 // listMissing answers with a page of the readers who have not acknowledged. Only those who may read the member list get names.
-func (r *room) listMissing(c *router.Ctx, iq *stanza.Packet, who access, q acks.Request, after string) {
-	named := who.supervises() || r.mayRead(&occupant{is: who.affiliation, role: cmp.Or(who.role, r.roleFor(who.affiliation))}, state.Member)
+func (f *Feature) listMissing(c *router.Ctx, r rooms.Room, iq *stanza.Packet, who rooms.Access, q acks.Request, after string) {
+	named := supervises(who) || who.ReadsMembers
 	b := stanza.NewBuilder("").Open("missing", nsAcknowledge, "id", q.ID, "anonymous", visible.Flag(!named))
 	writeCounts(b, q)
 	if !named {
@@ -162,7 +168,7 @@ func (r *room) listMissing(c *router.Ctx, iq *stanza.Packet, who access, q acks.
 
 	control, messages := c.State(), c.Messages()
 	nameOf := func(account jid.JID) string {
-		if r.f.isRemote(iq.From) { // as in the member list
+		if f.rooms.IsFederated(iq.From) { // as in the member list
 			return ""
 		}
 		return state.DisplayName(control, account.String())
@@ -175,7 +181,7 @@ func (r *room) listMissing(c *router.Ctx, iq *stanza.Packet, who access, q acks.
 				return true
 			}
 
-			if account, exists := accountOf(control, q, reader); exists && r.f.r.May(iq.From, router.ShareRoom, account) {
+			if account, exists := accountOf(control, q, reader); exists && f.r.May(iq.From, router.ShareRoom, account) {
 				b.Leaf("user", "", "jid", account.String(), "name", nameOf(account))
 			}
 			listed++
@@ -185,41 +191,45 @@ func (r *room) listMissing(c *router.Ctx, iq *stanza.Packet, who access, q acks.
 			return listed < missingPage
 		})
 		return nil
-	}, r.replyWith(iq, b))
+	}, r.ReplyWith(iq, b))
 }
 
 // remind sends a chat message from the server to the local readers who have not acknowledged, and answers with their number.
-func (r *room) remind(c *router.Ctx, iq *stanza.Packet, q acks.Request) {
-	text := fmt.Sprintf("Please open the room %s in the web chat, and acknowledge the message of %s UTC.", r.jid, q.Time.Format("2006-01-02 15:04"))
+func (f *Feature) remind(c *router.Ctx, r rooms.Room, iq *stanza.Packet, q acks.Request) {
+	text := fmt.Sprintf("Please open the room %s in the web chat, and acknowledge the message of %s UTC.", r.JID, q.Time.Format("2006-01-02 15:04"))
 	children := stanza.NewBuilder("").TextElement("body", "", text).
-		Leaf("reminder", nsAcknowledge, "room", q.Room, "name", r.config.Name, "message", q.Message).Bytes()
+		Leaf("reminder", nsAcknowledge, "room", q.Room, "name", r.Config().Name, "message", q.Message).Bytes()
 	topic := fmt.Sprint(q.ID, " ", time.Now().Truncate(reminderPeriod).Unix())
-	present, open := r.present(), !r.config.MembersOnly
 	b := stanza.NewBuilder("").Open("reminded", nsAcknowledge)
+
+	present, open := map[jid.JID]bool{}, !r.Config().MembersOnly
+	for o := range r.Occupants() {
+		present[o.User] = true
+	}
 
 	c.Async(func(ctx context.Context) error {
 		var due []jid.JID
-		control := r.f.r.State()
-		acks.EachReader(r.f.r.Messages(), q.ID, "", func(reader acks.Reader) bool {
+		control := f.r.State()
+		acks.EachReader(f.r.Messages(), q.ID, "", func(reader acks.Reader) bool {
 			if !reader.Acknowledged.IsZero() {
 				return true
 			}
 			who, exists := accountOf(control, q, reader)
-			if !exists || !r.f.r.May(iq.From.Bare(), router.Contact, who) {
+			if !exists || !f.r.May(iq.From.Bare(), router.Contact, who) {
 				return true
 			}
 
-			is := state.PersonOf(control, r.jid, who).Affiliation
-			if present[who.String()] || is >= state.Member || open && is != state.Outcast {
+			is := state.PersonOf(control, r.JID, who).Affiliation
+			if present[who] || is >= state.Member || open && is != state.Outcast {
 				due = append(due, who)
 			}
 			return true
 		})
 
-		sent, err := r.f.sendReminders(ctx, due, topic, children)
+		sent, err := f.sendReminders(ctx, due, topic, children)
 		b.Attr("count", strconv.Itoa(sent))
 		return err
-	}, r.replyWith(iq, b))
+	}, r.ReplyWith(iq, b))
 }
 
 // sendReminders skips the users who have got a message on the topic, so a failed call can be repeated.
@@ -247,8 +257,13 @@ func (f *Feature) sendReminders(ctx context.Context, users []jid.JID, topic stri
 	return sent, nil
 }
 
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{roomsapi.OpAcknowledgements.Handle(f.opAcknowledgements)}
+}
+
 func (f *Feature) opAcknowledgements(ctx context.Context, in *roomsapi.RequestQuery) (*roomsapi.Acknowledgements, error) {
-	room, err := f.named("room.acknowledgements", in.Room)
+	room, err := f.rooms.ParseRoom("room.acknowledgements", in.Room)
 	if err != nil {
 		return nil, err
 	}
@@ -296,4 +311,20 @@ func readersOf(control, messages fsm.Reader, q acks.Request) (all []roomsapi.Rea
 
 	slices.SortFunc(all, func(a, b roomsapi.Reader) int { return cmp.Or(a.Time.Compare(b.Time), cmp.Compare(a.JID, b.JID)) })
 	return all
+}
+
+// export writes what a user was asked to acknowledge in a room.
+func (f *Feature) export(room, who jid.JID, b *stanza.Builder) {
+	occupant := rooms.OccupantID(f.r.State(), room, who)
+	acks.Each(f.r.Messages(), room.String(), func(q acks.Request) {
+		reader, asked := acks.ReaderOf(f.r.Messages(), q.ID, occupant)
+		if !asked {
+			return
+		}
+		b.Open("acknowledgement", userdata.NSAccess, "room", q.Room, "message", q.Message, "asked", q.Time.Format(time.RFC3339))
+		if !reader.Acknowledged.IsZero() {
+			b.Attr("acknowledged", reader.Acknowledged.Format(time.RFC3339))
+		}
+		b.Close().Text("\n")
+	})
 }

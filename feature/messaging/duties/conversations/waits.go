@@ -1,8 +1,8 @@
-package rooms
+package conversations
 
 import (
 	"context"
-	"encoding/json"
+	"muster/feature/messaging/rooms"
 	"slices"
 	"strconv"
 	"time"
@@ -12,15 +12,14 @@ import (
 	"muster/feature/messaging/revision"
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
 
 // How long an asker has waited, and whether the duty's group was alerted, is read from the conversation's archive.
 
-const askEscalated = "rooms.duty-escalated" // body: Escalation
-
-// Elements in nsRooms.
+// Elements in rooms.Namespace.
 const (
 	questionMark   = "question"
 	escalationMark = "escalated"
@@ -46,9 +45,9 @@ func (f *Feature) WaitIn(room jid.JID) (w Wait) {
 		p, err := stanza.ParsePacket(m.XML)
 		switch {
 		case err != nil:
-		case p.Has(nsRooms, escalationMark): // one that an answer has overtaken belongs to no later question
+		case p.Has(rooms.Namespace, escalationMark): // one that an answer has overtaken belongs to no later question
 			w.Escalated = w.First != 0
-		case p.Has(nsRooms, questionMark) && view.Apply(&m) != revision.Retracted:
+		case p.Has(rooms.Namespace, questionMark) && view.Apply(&m) != revision.Retracted:
 			if w.First == 0 {
 				w.First, w.Since = m.Number, m.Time
 			}
@@ -67,7 +66,7 @@ func (f *Feature) sinceAnswer(room jid.JID) (all []message.Message) {
 	have, _ := state.ConversationOf(f.r.State(), room)
 	message.Walk(f.r.Messages(), message.Range{Owner: room.String(), AfterNumber: have.DoneUpTo, Reverse: true}, func(m *message.Message) bool {
 		p, err := stanza.ParsePacket(m.XML)
-		if err == nil && revision.IsOriginal(p) && !p.Has(nsRooms, questionMark) && !p.Has(nsRooms, escalationMark) {
+		if err == nil && revision.IsOriginal(p) && !p.Has(rooms.Namespace, questionMark) && !p.Has(rooms.Namespace, escalationMark) {
 			return false
 		}
 
@@ -99,29 +98,21 @@ func (e Escalation) text() string {
 
 // NoteEscalation tells a conversation of an escalation, unless the wait has ended or has one already.
 func (f *Feature) NoteEscalation(ctx context.Context, room jid.JID, e Escalation) error {
-	body, _ := json.Marshal(e) // numbers and booleans
-	_, err := f.r.OldCall(ctx, room, askEscalated, body)
+	_, err := f.r.Call(ctx, room, askEscalated, e)
 	return err
 }
 
-func (f *Feature) takeEscalated(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	var e Escalation
-	if err := json.Unmarshal(body, &e); err != nil {
-		reply(nil, err)
-		return
-	}
-
-	f.in(c, func(c *router.Ctx, r *room) {
-		d, ok := duties.OfRoom(c.State(), r.jid)
-		if w := f.WaitIn(r.jid); !ok || w.First != e.First || w.Escalated {
-			reply(nil, nil)
+func (f *Feature) takeEscalated(c *router.Ctx, e Escalation, reply func(rpc.None, error)) {
+	f.rooms.In(c, func(c *router.Ctx, r rooms.Room) {
+		d, ok := duties.OfRoom(c.State(), r.JID)
+		if w := f.WaitIn(r.JID); !ok || w.First != e.First || w.Escalated {
+			reply(rpc.None{}, nil)
 			return
 		}
 
 		id := escalationMark + "-" + strconv.FormatUint(e.First, 36)
 		b := stanza.NewBuilder("").TextElement("body", "", e.text())
-		b.Leaf(escalationMark, nsRooms, "vacant", strconv.FormatBool(e.Vacant), "alerted", strconv.FormatBool(e.Alerted))
-		notice := stanza.WithInner(stanza.KindMessage, stanza.TypeGroupchat, id, r.jid, r.jid, b.Bytes())
-		r.record(c, notice, d.JID, message.Origin{ID: id, To: r.jid.String()}, r.attachment(notice, d.JID, ""), func(err error) { reply(nil, err) })
+		b.Leaf(escalationMark, rooms.Namespace, "vacant", strconv.FormatBool(e.Vacant), "alerted", strconv.FormatBool(e.Alerted))
+		r.Notice(c, d.JID, id, b.Bytes(), func(err error) { reply(rpc.None{}, err) })
 	})
 }

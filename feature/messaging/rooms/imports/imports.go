@@ -1,9 +1,13 @@
-package rooms
+// Package imports creates MUC rooms from the rows of a CSV or Excel file, which muster room import reads and sends.
+// A room that exists keeps its configuration, and gets the users and groups of the file that it lacks.
+package imports
 
 import (
 	"context"
 	"encoding/json"
 	"fmt"
+	"muster/feature/messaging/rooms"
+	"muster/router"
 	"regexp"
 	"slices"
 	"strings"
@@ -15,15 +19,40 @@ import (
 	"muster/internal/admin/roomsapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/operation"
 	"muster/log"
 )
 
-// Rooms come in from tables: muster room import reads them and sends rows. A room
-// that is there keeps its settings, and gets the people of the table that it lacks.
+// Feature imports rooms.
+type Feature struct {
+	r       *router.Router
+	rooms   *rooms.Feature
+	aliases usernames.Index
+}
+
+// New returns the feature.
+func New(muc *rooms.Feature) *Feature { return &Feature{rooms: muc} }
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "room-imports" }
+
+// UseAliases lets the feature find users by names other than their JIDs. Call it before the router starts.
+func (f *Feature) UseAliases(index usernames.Index) { f.aliases = index }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.r = reg.Router()
+	return nil
+}
+
+// Operations implements operation.Declarer.
+func (f *Feature) Operations() []operation.Operation {
+	return []operation.Operation{roomsapi.OpImport.Handle(f.opImport)}
+}
 
 // configOfRow is that of a new room.
 func configOfRow(row *roomsapi.RoomRow, live *config.Live) *state.Config {
-	cfg := newConfig(live)
+	cfg := rooms.NewConfig(live)
 	cfg.Description, cfg.Persistent = row.Description, true
 	for to, given := range map[*bool]*bool{&cfg.MembersOnly: row.MembersOnly, &cfg.Moderated: row.Moderated, &cfg.Hidden: row.Hidden} {
 		if given != nil {
@@ -69,14 +98,14 @@ func (f *Feature) opImport(ctx context.Context, q *roomsapi.RoomImport) (*roomsa
 // importRow writes a row, or leaves it to the batch, which then fills in the outcome.
 func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain string, check bool, batch *importBatch, outcome *roomsapi.RoomOutcome) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "room.import", row.Room, text) }
-	room, name, err := f.roomNamed(row.Room, domain)
+	room, name, err := f.rooms.DeriveRoom(row.Room, domain)
 	if err != nil {
 		return err
 	}
 	if row.Name != "" {
 		name = row.Name
 	}
-	limit := int(f.r.Live().Int(maxPersistent))
+	limit := int(f.r.Live().Int(rooms.MaxPersistent))
 	if err := batch.settle(ctx, room, limit); err != nil {
 		return err
 	}
@@ -97,7 +126,8 @@ func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain s
 				return err
 			}
 			lacks := !exists || state.PersonOf(f.r.State(), room, j).Affiliation < list.is
-			if lacks && !contains(people, j.String()) {
+			listed := slices.ContainsFunc(people, func(p state.Person) bool { return p.JID == j.String() })
+			if lacks && !listed {
 				people = append(people, state.Person{JID: j.String(), Affiliation: list.is})
 			}
 		}
@@ -131,7 +161,7 @@ func (f *Feature) importRow(ctx context.Context, row *roomsapi.RoomRow, domain s
 	if !change.Create {
 		return f.r.Propose(ctx, append(further, state.SetEntry(change))...)
 	}
-	if err := f.create(ctx, change); err != nil || further == nil {
+	if err := f.rooms.Create(ctx, change); err != nil || further == nil {
 		return err
 	}
 	return f.r.Propose(ctx, further...)
@@ -148,7 +178,7 @@ func (f *Feature) importedGroups(room jid.JID, row *roomsapi.RoomRow) (users str
 
 	have := state.GroupsOf(f.r.State(), room)
 	for _, item := range groupItem.FindAllStringSubmatch(row.Members, -1) {
-		g, err := f.memberGroup(item[1])
+		g, err := f.rooms.MemberGroup(item[1])
 		if err != nil {
 			return "", nil, err
 		}
@@ -163,24 +193,7 @@ func (f *Feature) importedGroups(room jid.JID, row *roomsapi.RoomRow) (users str
 	return groupItem.ReplaceAllString(row.Members, " "), ids, nil
 }
 
-// roomNamed makes an address of what stands in a table: "Sales Team" is sales-team at the first name of the domain.
-func (f *Feature) roomNamed(text, domain string) (room jid.JID, name string, err error) {
-	local, service, full := strings.Cut(strings.TrimSpace(text), "@")
-	if plain := strings.Join(strings.Fields(local), "-"); plain != local {
-		local, name = plain, local
-	}
-	if !full {
-		if domain == "" {
-			return room, "", fault.New(fault.BadRequest, "room.import", text, "the room has no domain, and the cluster has several: use the full JID or specify a default domain")
-		}
-		label, _, _ := strings.Cut(f.names(), " ")
-		service = label + "." + domain
-	}
-	room, err = f.named("room.import", local+"@"+service)
-	return room, name, err
-}
-
-// importedUser is userNamed for any of a user's names.
+// importedUser is ParseUser for any of a user's names.
 func (f *Feature) importedUser(text, domain string) (jid.JID, error) {
 	j, found, err := usernames.Resolver{State: f.r.State(), Index: f.aliases}.Resolve(context.Background(), usernames.Query{Name: text, Kind: usernames.Contact, Domain: domain, Only: true})
 	switch {
@@ -189,23 +202,7 @@ func (f *Feature) importedUser(text, domain string) (jid.JID, error) {
 	case found:
 		return j, nil
 	}
-	return f.userNamed(text, domain)
-}
-
-func (f *Feature) userNamed(text, domain string) (jid.JID, error) {
-	if !strings.Contains(text, "@") {
-		text += "@" + domain
-	}
-	j, err := jid.Parse(text)
-	switch {
-	case err != nil || j.Local == "":
-		return j, fault.New(fault.BadRequest, "room.import", text, fmt.Sprintf("%q is not a user's JID", text))
-	case f.isRoom(j):
-		return j, fault.New(fault.BadRequest, "room.import", text, text+" is a room and cannot be a member of a room")
-	case f.r.IsLocal(j) && !f.r.IsUser(j.Bare()):
-		return j, fault.New(fault.NotFound, "room.import", text, "there is no user "+text)
-	}
-	return j.Bare(), nil
+	return f.rooms.ParseUser(text, domain)
 }
 
 // splitList takes a cell apart that names several.
