@@ -19,7 +19,7 @@ func (tx *Tx) storedResult(key string) (Result, bool) {
 	if key == "" {
 		return Result{}, false
 	}
-	b, ok := tx.Get(idempotencyKeys, []byte(key))
+	b, ok := idempotencyKeys.Get(tx, key)
 	if !ok || len(b) < 11 {
 		return Result{}, false
 	}
@@ -52,8 +52,8 @@ func (tx *Tx) storeResult(key string, ordinal int, res Result) {
 	b = append(b, byte(fault.CodeOf(res.Err)))
 	b = binary.BigEndian.AppendUint16(b, uint16(len(text)))
 	b = append(append(b, text...), res.Value...)
-	tx.Put(idempotencyKeys, []byte(key), b)
-	tx.Insert(idempotencyOrder, fmt.Appendf(nil, "%016x.%08x", tx.index, ordinal), []byte(key))
+	idempotencyKeys.Put(tx, key, b)
+	idempotencyOrder.Insert(tx, fmt.Sprintf("%016x.%08x", tx.index, ordinal), key)
 	tx.pruneResults()
 }
 
@@ -63,17 +63,8 @@ func (tx *Tx) pruneResults() {
 		return
 	}
 	limit := fmt.Sprintf("%016x", tx.index-IdempotencyWindow)
-	type old struct{ order, key []byte }
-	var olds []old
-	tx.Scan(idempotencyOrder, nil, nil, func(k, v []byte) bool {
-		if string(k) >= limit || len(olds) == 4 {
-			return false
-		}
-		olds = append(olds, old{append([]byte(nil), k...), append([]byte(nil), v...)})
-		return true
-	})
-	for _, o := range olds {
-		tx.Delete(idempotencyOrder, o.order)
-		tx.Delete(idempotencyKeys, o.key)
+	for position, key := range idempotencyOrder.Range(tx).Before(limit).Limit(4).All() {
+		idempotencyOrder.Delete(tx, position)
+		idempotencyKeys.Delete(tx, key)
 	}
 }

@@ -166,8 +166,8 @@ var (
 const IdempotencyWindow = 1 << 16
 
 var (
-	idempotencyKeys  = NewTable[[]byte, []byte]("idempotency", Naming(AfterPeriod, Internal)).Unwatched() // idempotency key → result of the entry
-	idempotencyOrder = NewTable[[]byte, []byte]("idempotency-order", Impersonal).Unwatched()              // (log index, position in the batch) → idempotency key; used to prune the oldest
+	idempotencyKeys  = NewTable[string, []byte]("idempotency", Naming(AfterPeriod, Internal)).Unwatched() // idempotency key → result of the entry
+	idempotencyOrder = NewTable[string, string]("idempotency-order", Impersonal).Unwatched()              // (log index, position in the batch) → idempotency key; used to prune the oldest
 )
 
 // New opens the state machine of one log on a store, which may hold earlier state. It panics if two modules register

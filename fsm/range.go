@@ -160,7 +160,12 @@ func (g Range[K, V]) Count() (n int) {
 }
 
 // Empty reports whether there is no row.
-func (g Range[K, V]) Empty() bool { return g.Limit(1).Count() == 0 }
+func (g Range[K, V]) Empty() bool {
+	for range g.stored {
+		return false
+	}
+	return true
+}
 
 // Any reports whether a row matches.
 func (g Range[K, V]) Any(match func(V) bool) bool {

@@ -69,6 +69,10 @@ func copyState(t *testing.T, name log.Name, m *fsm.Machine) logState {
 	if err != nil {
 		t.Fatal(err)
 	}
+	if err := fsmtest.CheckTypes(m); err != nil {
+		t.Fatal(err)
+	}
+
 	s := logState{digests{index, map[string]string{}}, map[fsm.AnyTable]map[string]string{}}
 	for _, d := range tables {
 		if d.Digest != 0 {
@@ -79,10 +83,9 @@ func copyState(t *testing.T, name log.Name, m *fsm.Machine) logState {
 	for _, module := range logModules[name]() {
 		for _, table := range module.Tables {
 			s.rows[table] = map[string]string{}
-			m.Scan(table, nil, nil, func(key, value []byte) bool {
+			for key, value := range table.Bytes().All(m) {
 				s.rows[table][string(key)] = string(value)
-				return true
-			})
+			}
 		}
 	}
 	return s

@@ -1,6 +1,7 @@
 package fsmtest
 
 import (
+	"errors"
 	"sync"
 	"testing"
 	"time"
@@ -110,10 +111,23 @@ func (r *Rig) Refused(e *log.Entry, code fault.Code) {
 	}
 }
 
-// Verify fails the test if a table's stored digest differs from the sum of its rows' hashes.
+// Verify fails the test if a table's stored digest differs from the sum of its rows' hashes, or if a row does not have
+// its table's types.
 func (r *Rig) Verify() {
 	r.TB.Helper()
-	if err := r.M.VerifyDigests(); err != nil {
+	if err := errors.Join(r.M.VerifyDigests(), CheckTypes(r.M)); err != nil {
 		r.TB.Fatal(err)
 	}
+}
+
+// CheckTypes returns an error for the first key or row that does not have its table's type; see fsm.AnyTable.Check.
+func CheckTypes(m *fsm.Machine) error {
+	for _, t := range m.Tables() {
+		for key, row := range t.Bytes().All(m) {
+			if err := t.Check(key, row); err != nil {
+				return err
+			}
+		}
+	}
+	return nil
 }

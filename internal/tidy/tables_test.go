@@ -20,7 +20,8 @@ func TestTablesDeclarePersonalData(t *testing.T) {
 			if !ok || f.Test {
 				return true
 			}
-			if name := types.ExprString(call.Fun); name != "fsm.NewTable" && (name != "NewTable" || f.Dir != "fsm") {
+			name, _, _ := strings.Cut(types.ExprString(call.Fun), "[")
+			if name != "fsm.NewTable" && (name != "NewTable" || f.Dir != "fsm") {
 				return true
 			}
 			found++
@@ -28,7 +29,7 @@ func TestTablesDeclarePersonalData(t *testing.T) {
 			switch {
 			case !declaration.MatchString(personal):
 				t.Errorf("%s: declare the table with fsm.ByKey, ByField, Naming or Impersonal, not with %s", f.Path, personal)
-			case strings.Contains(personal, "Naming(") && strings.Contains(personal, "Shown("):
+			case strings.Contains(personal, "Naming(") && strings.Contains(personal, "Shown"):
 				t.Errorf("%s: a table can be shown only if it says which user a row belongs to: %s", f.Path, personal)
 			}
 			return true

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"muster/cmd/internal/nodetest"
+	"muster/fsm/fsmtest"
 )
 
 // register is a setting whose values only rise, so that a stale read shows.
@@ -45,7 +46,7 @@ func (w *world) checkRegister(report reporter, m *machine) {
 	w.register.confirmed = max(w.register.confirmed, value)
 }
 
-// checkReplicas compares the tables of all nodes, and each node's tables with its own digests.
+// checkReplicas compares the tables of all nodes, and each node's tables with its own digests and types.
 func (w *world) checkReplicas(report reporter) {
 	w.register.doubtful = false
 	w.each("all", func(m *machine) { w.checkRegister(report, m) })
@@ -59,7 +60,8 @@ func (w *world) checkReplicas(report reporter) {
 					return fmt.Errorf("the %s log differs: %.600s (%v)", g.Name(), fmt.Sprintf("%+v", r), err)
 				}
 			}
-			return errors.Join(n.State().VerifyDigests(), n.MessageState().VerifyDigests())
+			return errors.Join(n.State().VerifyDigests(), n.MessageState().VerifyDigests(),
+				fsmtest.CheckTypes(n.State()), fsmtest.CheckTypes(n.MessageState()))
 		})
 		if err != nil {
 			report("state.digests", "%s: %v", m.Name, err)

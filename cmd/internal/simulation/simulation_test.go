@@ -115,7 +115,7 @@ func playSeed(t *testing.T, seed uint64, total *tally) {
 		fail(t, fmt.Sprint("seed-", seed), s, o)
 		return
 	}
-	fmt.Printf("seed %d: passed (%d steps, %v, %.1f s of CPU)\n", seed, len(o.Played.Steps), o.Elapsed.Round(time.Second), o.cpu.Seconds())
+	fmt.Printf("seed %d: passed (%d steps, %v, %.1f s of CPU, digest %s)\n", seed, len(o.Played.Steps), o.Elapsed.Round(time.Second), o.cpu.Seconds(), o.Digest)
 }
 
 func (r Result) comments() (text string) {
