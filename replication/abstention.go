@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"math"
 	"os"
@@ -141,7 +140,8 @@ func (g *Group) isMostAdvanced(candidate uint32, term uint64, end logEnd) bool {
 	status := func(node uint32) (Status, error) {
 		ctx, cancel := context.WithTimeout(g.ctx, peerCheckTimeout)
 		defer cancel()
-		return decodeStatus(g.Call(ctx, node, "status", nil))
+		reply, err := g.Call(ctx, node, statusRPC, nil)
+		return reply.Status, err
 	}
 	own, err := status(candidate)
 	members := slices.Concat(own.Voters, own.NonVoters, g.lastKnownMembers())
@@ -178,14 +178,6 @@ func (g *Group) stayFollower() {
 	if g.emptied.Load() && g.LeaderContact() > g.cfg.Timing.Heartbeat/3 {
 		g.offer(&raft.AppendEntriesRequest{RPCHeader: g.trans.header(""), Term: g.raft.CurrentTerm()})
 	}
-}
-
-func decodeStatus(reply []byte, err error) (Status, error) {
-	var h NodeHealth
-	if err == nil {
-		err = json.Unmarshal(reply, &h)
-	}
-	return h.Status, err
 }
 
 // watermarkWait is how long a starting node waits for the other voters to report what they have seen on it, before it

@@ -16,6 +16,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/internal/storage/smallfile"
 )
 
@@ -24,7 +25,8 @@ import (
 // "Addresses").
 
 const (
-	announceRPC      = "addresses"
+	announceRPC rpc.Member[string, map[uint32]string] = "addresses"
+
 	announceInterval = time.Second
 	// announceTTL is how long a node's own announcement takes precedence over any other for that node. This prevents a
 	// cloned machine from diverting the traffic of a running node.
@@ -83,9 +85,9 @@ func (d *Directory) Announce(ctx context.Context, g *Group, data, addr string) {
 			g.cfg.Logger.Info("peer_address_learned", "peer", node, "address", addr)
 		}
 	}
-	g.Handle(announceRPC, func(_ context.Context, from uint32, request []byte) ([]byte, error) {
-		learn(from, string(request), true)
-		return json.Marshal(d.announced())
+	g.Handle(announceRPC, func(_ context.Context, from uint32, addr string) (map[uint32]string, error) {
+		learn(from, addr, true)
+		return d.announced(), nil
 	})
 	path := g.cfg.FS.PathJoin(data, renumberFile)
 	renumbered := readHints(g.cfg.FS, path)
@@ -124,12 +126,10 @@ func (d *Directory) Announce(ctx context.Context, g *Group, data, addr string) {
 
 // announceTo sends addr to a node and returns the addresses that were announced directly to that node. It returns nil
 // if the node is down or runs an older release.
-func announceTo(ctx context.Context, g *Group, node uint32, addr string) (known map[uint32]string) {
+func announceTo(ctx context.Context, g *Group, node uint32, addr string) map[uint32]string {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
-	if reply, err := g.Call(ctx, node, announceRPC, []byte(addr)); err != nil || json.Unmarshal(reply, &known) != nil {
-		return nil
-	}
+	known, _ := g.Call(ctx, node, announceRPC, addr)
 	return known
 }
 

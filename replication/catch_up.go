@@ -3,9 +3,9 @@ package replication
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"errors"
 	"io"
+	"muster/internal/rpc"
 	"time"
 
 	"github.com/hashicorp/raft"
@@ -15,7 +15,6 @@ import (
 type catchUpTransport struct{ rollbackGuard }
 
 const (
-	catchUpRPC  = "catch-up"
 	catchUpPoll = time.Second // interval at which the leader checks a snapshot transfer's progress
 
 	replayRecords = 4096     // maximum records per AppendEntries request, for a follower that lags by at least half that many
@@ -37,21 +36,17 @@ type followerState struct {
 
 // serveCatchUp tells the leader where this follower's log ends and which snapshot the follower is receiving. If a
 // snapshot is being installed, the reply waits until the installation ends.
-func (g *Group) serveCatchUp(context.Context, uint32, []byte) ([]byte, error) {
+func (g *Group) serveCatchUp(context.Context, uint32, rpc.None) (followerState, error) {
 	s := g.staging.state() // read first: installing a snapshot clears this state before it changes the positions read below
 	s.Last, s.Snapshot = g.settledEnds()
 	s.Term = g.raft.CurrentTerm()
-	return json.Marshal(s)
+	return s, nil
 }
 
-func (g *Group) followerState(node uint32) (s followerState, err error) {
+func (g *Group) followerState(node uint32) (followerState, error) {
 	ctx, cancel := context.WithTimeout(g.ctx, g.cfg.Timing.RPC)
 	defer cancel()
-	reply, err := g.rpc.call(ctx, node, catchUpRPC, nil)
-	if err == nil {
-		err = json.Unmarshal(reply, &s)
-	}
-	return s, err
+	return g.rpc.call(ctx, node, catchUpRPC, rpc.None{})
 }
 
 // continuesFrom reports whether this node can replicate to a follower whose log ends at the given record. That record

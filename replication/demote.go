@@ -29,7 +29,7 @@ func (g *Group) Release(ctx context.Context, node uint32) error {
 	g.forEachMember(func(_ int, m Member) { // notify all members, or a new leader would not know who is leaving and could demote the wrong voter
 		ctx, cancel := context.WithTimeout(ctx, peerCheckTimeout)
 		defer cancel()
-		_, _ = g.Call(ctx, m.ID, "release", request) // best effort; the leader is called again below
+		_, _ = g.Call(ctx, m.ID, releaseRPC, request) // best effort; the leader is called again below
 	})
 	var why string
 	err := g.retry(ctx, op, func(ctx context.Context) error {
@@ -55,7 +55,7 @@ func (g *Group) requestRelease(ctx context.Context, request []byte) ([]byte, err
 	if g.raft.State() == raft.Leader || leader == g.cfg.NodeID || leader == 0 {
 		return g.serveRelease(ctx, g.cfg.NodeID, request)
 	}
-	return g.callLeader(ctx, leader, "release", request)
+	return g.callLeader(ctx, leader, releaseRPC, request)
 }
 
 // serveRelease records that a node is leaving. On the leader, reconcileLoop demotes it and the reply reports the

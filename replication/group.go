@@ -25,6 +25,7 @@ import (
 	"github.com/hashicorp/raft"
 
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/internal/storage/smallfile"
 	"muster/store"
 )
@@ -291,18 +292,18 @@ func (g *Group) start() error {
 	}
 	g.trans.raft.Store(g.raft)
 	close(g.trans.running)
-	g.rpc.handle("propose", g.servePropose)
-	g.rpc.handle("propose-deferred", g.serveDeferred)
-	g.rpc.handle("read-index", func(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
+	g.Handle(proposeRPC, g.servePropose)
+	g.Handle(deferredRPC, g.serveDeferred)
+	g.Handle(readIndexRPC, func(ctx context.Context, _ uint32, _ rpc.None) ([]byte, error) {
 		index, err := g.leaderIndex(ctx)
 		return be64(index), err
 	})
-	g.rpc.handle("status", g.serveStatus)
-	g.rpc.handle("digests", g.serveDigests)
-	g.rpc.handle("release", g.serveRelease)
-	g.rpc.handle("known", g.serveWatermark)
-	g.rpc.handle("put-back", g.serveRollback)
-	g.rpc.handle(catchUpRPC, g.serveCatchUp)
+	g.Handle(statusRPC, g.serveStatus)
+	g.Handle(digestsRPC, g.serveDigests)
+	g.Handle(releaseRPC, g.serveRelease)
+	g.Handle(watermarkRPC, g.serveWatermark)
+	g.Handle(rollbackRPC, g.serveRollback)
+	g.Handle(catchUpRPC, g.serveCatchUp)
 	transfers := g.cfg.Mesh.Listen(transferStream(g.cfg.Name))
 	g.done.Go(func() { g.acceptSnapshots(transfers) })
 	for _, loop := range []func(){g.dispatch, g.watchLeadership, g.watchLeaderChanges, g.rpcServe, g.reconcileLoop, g.housekeep, g.saveWatermarksLoop, g.fetchWatermarks, g.receive, g.regainVote} {

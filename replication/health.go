@@ -3,7 +3,6 @@ package replication
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"sync"
@@ -139,13 +138,12 @@ type statusReply struct {
 }
 
 // serveStatus handles the status RPC, which Health and the leader's peer checks use.
-func (g *Group) serveStatus(_ context.Context, _ uint32, request []byte) ([]byte, error) {
+func (g *Group) serveStatus(_ context.Context, _ uint32, request []byte) (statusReply, error) {
 	reply := statusReply{NodeHealth: g.ownHealth()}
 	if mark := g.digests.last(); len(request) > 0 && mark.Index == reply.Index && bytes.Equal(request, mark.checksum) {
 		reply.Digests, reply.SameDigests = nil, true
 	}
-	b, err := json.Marshal(reply)
-	return b, fault.Wrap(err, fault.Internal, "replication.status", "")
+	return reply, nil
 }
 
 // healthOf returns a member's health. The caller must not modify its Digests.
@@ -155,13 +153,7 @@ func (g *Group) healthOf(ctx context.Context, node uint32) (NodeHealth, error) {
 	}
 
 	own := g.digests.last()
-	body, err := g.rpc.call(ctx, node, "status", own.checksum)
-	if err != nil {
-		return NodeHealth{}, err
-	}
-
-	reply := statusReply{Node: node}
-	err = json.Unmarshal(body, &reply)
+	reply, err := g.rpc.call(ctx, node, statusRPC, own.checksum)
 	if reply.SameDigests {
 		reply.Digests = own.Digests
 	}
@@ -260,18 +252,17 @@ func (g *Group) trackUnreachable(node uint32, is bool) time.Time {
 
 // serveDigests replies with the table digests sampled at the requested log index, once this node has applied that
 // index.
-func (g *Group) serveDigests(ctx context.Context, _ uint32, request []byte) ([]byte, error) {
+func (g *Group) serveDigests(ctx context.Context, _ uint32, request []byte) (digestSample, error) {
 	r := reader{b: request}
 	index := r.u64()
 	if err := g.WaitIndex(ctx, index); err != nil {
-		return nil, err
+		return digestSample{}, err
 	}
 	mark, ok := g.digests.at(index)
 	if !ok {
-		return nil, fault.New(fault.NotFound, "replication.digests", fmt.Sprint(index), "this node's tables cannot be compared yet, probably because it has just installed a snapshot; try again")
+		return digestSample{}, fault.New(fault.NotFound, "replication.digests", fmt.Sprint(index), "this node's tables cannot be compared yet, probably because it has just installed a snapshot; try again")
 	}
-	b, err := json.Marshal(mark)
-	return b, fault.Wrap(err, fault.Internal, "replication.digests", "")
+	return mark, nil
 }
 
 // CompareDigests has all nodes report their tables' digests at one index and compares them.
@@ -285,9 +276,8 @@ func (g *Group) CompareDigests(ctx context.Context) (Report, error) {
 	members := g.forEachMember(func(_ int, m Member) {
 		ctx, cancel := context.WithTimeout(ctx, g.cfg.Timing.NoQuorum)
 		defer cancel()
-		reply, err := g.Call(ctx, m.ID, "digests", be64(mark.index))
-		var d digestSample
-		if err == nil && json.Unmarshal(reply, &d) == nil && d.Index == mark.index {
+		d, err := g.Call(ctx, m.ID, digestsRPC, be64(mark.index))
+		if err == nil && d.Index == mark.index {
 			mu.Lock()
 			replies[m.ID] = d
 			mu.Unlock()

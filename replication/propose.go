@@ -16,6 +16,7 @@ import (
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/log"
 	"muster/log/deferred"
 	"muster/replication/pki"
@@ -326,12 +327,12 @@ func leaderCode(err error) fault.Code {
 
 // forward sends a record to the leader and waits for the outcome.
 func (g *Group) forward(leader uint32, record []byte, entries int, urgent bool) applied {
-	name := "propose"
+	method := proposeRPC
 	if !urgent {
-		name = "propose-deferred"
+		method = deferredRPC
 	}
 
-	reply, err := g.callLeader(g.ctx, leader, name, record)
+	reply, err := g.callLeader(g.ctx, leader, method, record)
 	if err != nil {
 		return applied{err: err, maybeAccepted: !fault.Is(err, fault.Stale) && !errors.Is(err, errUnsent)}
 	}
@@ -344,11 +345,11 @@ func (g *Group) forward(leader uint32, record []byte, entries int, urgent bool) 
 }
 
 // callLeader sends an RPC to the leader and aborts it if the leader changes.
-func (g *Group) callLeader(ctx context.Context, leader uint32, name string, body []byte) ([]byte, error) {
+func (g *Group) callLeader[Q, A any](ctx context.Context, leader uint32, method rpc.Member[Q, A], request Q) (A, error) {
 	until, cancel := g.untilLeaderChanges(g.cfg.Timing.NoQuorum)
 	defer cancel()
 	defer context.AfterFunc(ctx, cancel)()
-	reply, err := g.rpc.call(until, leader, name, body)
+	reply, err := g.rpc.call(until, leader, method, request)
 	g.dialFailed(err)
 	return reply, err
 }
@@ -437,7 +438,7 @@ func (g *Group) ReadIndex(ctx context.Context) (index uint64, err error) {
 			index, err = g.leaderIndex(ctx)
 			return err
 		}
-		reply, err := g.callLeader(ctx, leader, "read-index", nil)
+		reply, err := g.callLeader(ctx, leader, readIndexRPC, rpc.None{})
 		if err == nil {
 			r := reader{b: reply}
 			index = r.u64()

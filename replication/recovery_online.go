@@ -12,15 +12,16 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/replication/mesh"
 	"muster/replication/pki"
 )
 
 // RPC names and timeouts of a recovery.
 const (
-	surveyRPC   = "recovery-survey"
-	fenceRPC    = "recovery-fence"
-	takeoverRPC = "recovery-takeover"
+	surveyRPC   rpc.Member[rpc.Null, survivor]        = "recovery-survey"
+	fenceRPC    rpc.Member[pki.Fence, rpc.None]       = "recovery-fence"
+	takeoverRPC rpc.Member[takeoverRequest, rpc.None] = "recovery-takeover"
 
 	recoveryCallTimeout = 3 * healthTimeout
 	restartDelay        = 500 * time.Millisecond // lets pending replies be sent before the process restarts
@@ -60,7 +61,7 @@ type survivingLog struct {
 
 func (l survivingLog) end() logEnd { return l.Status.end() }
 
-func (r *Recoverer) serveSurvey(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
+func (r *Recoverer) serveSurvey(ctx context.Context, _ uint32, _ rpc.Null) (survivor, error) {
 	k := r.gatekeeper
 	s := survivor{Key: pki.KeyHash(k.Mesh.Identity().Cert), Nodes: cluster.Nodes(k.Machine)}
 	for _, h := range k.Group.Health(ctx) {
@@ -70,7 +71,7 @@ func (r *Recoverer) serveSurvey(ctx context.Context, _ uint32, _ []byte) ([]byte
 	}
 	for _, g := range r.groups {
 		if g.removed.Load() {
-			return nil, fault.New(fault.Gone, "cluster.recover", "", "this node cannot take part in a recovery, because it was removed from the cluster")
+			return s, fault.New(fault.Gone, "cluster.recover", "", "this node cannot take part in a recovery, because it was removed from the cluster")
 		}
 		l := survivingLog{Name: g.cfg.Name, Status: g.Status()}
 		l.Time = g.log.lastEntryTime(l.Status.LastLog)
@@ -79,15 +80,11 @@ func (r *Recoverer) serveSurvey(ctx context.Context, _ uint32, _ []byte) ([]byte
 		g.watermarks.mu.Unlock()
 		s.Logs = append(s.Logs, l)
 	}
-	return json.Marshal(s)
+	return s, nil
 }
 
-func (r *Recoverer) serveFence(_ context.Context, _ uint32, request []byte) ([]byte, error) {
-	var f pki.Fence
-	if err := json.Unmarshal(request, &f); err != nil {
-		return nil, fault.Wrap(err, fault.BadRequest, "cluster.recover", "")
-	}
-	return nil, r.gatekeeper.setFence(&f)
+func (r *Recoverer) serveFence(_ context.Context, _ uint32, f pki.Fence) (rpc.None, error) {
+	return rpc.None{}, r.gatekeeper.setFence(&f)
 }
 
 // takeoverRequest names the logs that a node has to lead.
@@ -98,13 +95,9 @@ type takeoverRequest struct {
 
 // serveTakeover stores which logs this node must lead after a cluster recovery. It then restarts the process, because
 // Raft reads its configuration only at startup.
-func (r *Recoverer) serveTakeover(_ context.Context, _ uint32, request []byte) ([]byte, error) {
-	var req takeoverRequest
-	if err := json.Unmarshal(request, &req); err != nil {
-		return nil, fault.Wrap(err, fault.BadRequest, "cluster.recover", "")
-	}
+func (r *Recoverer) serveTakeover(_ context.Context, _ uint32, req takeoverRequest) (rpc.None, error) {
 	if f := r.gatekeeper.Mesh.Identity().Fence; f == nil || f.ID != req.Fence {
-		return nil, fault.New(fault.Conflict, "cluster.recover", "", "another recovery was started at the same time; run muster cluster recover on one node only")
+		return rpc.None{}, fault.New(fault.Conflict, "cluster.recover", "", "another recovery was started at the same time; run muster cluster recover on one node only")
 	}
 	control := r.groups[0]
 	defer time.AfterFunc(restartDelay, func() { // restart even after an error, or an instruction already stored would take effect unexpectedly at a later start
@@ -119,26 +112,18 @@ func (r *Recoverer) serveTakeover(_ context.Context, _ uint32, request []byte) (
 				err = g.log.Set(keyTakeover, text)
 			}
 			if err != nil {
-				return nil, fault.Wrap(err, fault.Internal, "cluster.recover", g.cfg.Name)
+				return rpc.None{}, fault.Wrap(err, fault.Internal, "cluster.recover", g.cfg.Name)
 			}
 		}
 	}
-	return nil, nil
+	return rpc.None{}, nil
 }
 
 // call sends a JSON-encoded recovery RPC to a node and decodes the reply into the out argument, unless that is nil.
-func (r *Recoverer) call(ctx context.Context, node uint32, name string, in, out any) error {
+func (r *Recoverer) call[Q, A any](ctx context.Context, node uint32, method rpc.Member[Q, A], request Q) (A, error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryCallTimeout)
 	defer cancel()
-	request, err := json.Marshal(in)
-	if err != nil {
-		return err
-	}
-	reply, err := r.groups[0].Call(ctx, node, name, request)
-	if err != nil || out == nil {
-		return err
-	}
-	return json.Unmarshal(reply, out)
+	return r.groups[0].Call(ctx, node, method, request)
 }
 
 // survey requests the state of the given nodes and omits the unreachable ones from the result. It fails if a node
@@ -147,7 +132,7 @@ func (r *Recoverer) survey(ctx context.Context, nodes []cluster.Node) (map[uint3
 	replies, errs := make([]survivor, len(nodes)), make([]error, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes {
-		wg.Go(func() { errs[i] = r.call(ctx, n.ID, surveyRPC, nil, &replies[i]) })
+		wg.Go(func() { replies[i], errs[i] = r.call(ctx, n.ID, surveyRPC, rpc.Null{}) })
 	}
 	wg.Wait()
 	found := map[uint32]*survivor{}
@@ -310,7 +295,7 @@ func (r *Recoverer) execute(ctx context.Context, plan *Recovery, found map[uint3
 	}
 	fence := plan.fence(r.gatekeeper.Mesh.Identity().Fence, keys, by)
 	for _, n := range plan.Survivors {
-		if err := r.call(ctx, n.ID, fenceRPC, fence, nil); err != nil {
+		if _, err := r.call(ctx, n.ID, fenceRPC, *fence); err != nil {
 			return refusal(fault.Unavailable, "%s: %s", n.Name, fault.Public(err))
 		}
 	}
@@ -328,7 +313,7 @@ func (r *Recoverer) execute(ctx context.Context, plan *Recovery, found map[uint3
 	others := slices.DeleteFunc(slices.Clone(plan.Survivors), func(n cluster.Node) bool { return n.ID == plan.Node.ID })
 	for _, n := range append(others, plan.Node) { // this node restarts last
 		if logs := plan.takeovers(n.ID, found); len(logs) > 0 {
-			if err := r.call(ctx, n.ID, takeoverRPC, takeoverRequest{fence.ID, logs}, nil); err != nil {
+			if _, err := r.call(ctx, n.ID, takeoverRPC, takeoverRequest{fence.ID, logs}); err != nil {
 				return refusal(fault.Unavailable, "%s: %s", n.Name, fault.Public(err))
 			}
 		}

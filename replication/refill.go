@@ -60,8 +60,9 @@ func (r *Recovery) awaitOthers(ctx context.Context, m *mesh.Mesh, name string) e
 			wg.Go(func() {
 				ctx, cancel := context.WithTimeout(ctx, reachTime)
 				defer cancel()
-				all[i], _ = decodeStatus(rpc.call(ctx, n.ID, "status", nil)) // zero if it does not answer
-				if all[i].LastLog < marks.get(n.ID).Index {                  // it may not know of its rollback, or run an earlier release
+				reply, _ := rpc.call(ctx, n.ID, statusRPC, nil) // zero if it does not answer
+				all[i] = reply.Status
+				if all[i].LastLog < marks.get(n.ID).Index { // it may not know of its rollback, or run an earlier release
 					all[i].Abstains = true
 				}
 			})

@@ -2,7 +2,6 @@ package replication
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strconv"
 	"sync/atomic"
@@ -12,6 +11,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/replication/pki"
 )
 
@@ -93,13 +93,9 @@ func (g *Group) reportRollback(p Rollback) {
 	if g.cfg.Peers != nil {
 		word.Peers = g.cfg.Peers()
 	}
-	b, err := json.Marshal(word)
-	if err != nil {
-		return // cannot happen: only numbers and addresses are encoded
-	}
 	ctx, cancel := context.WithTimeout(g.ctx, peerCheckTimeout)
 	defer cancel()
-	if _, err := g.Call(ctx, p.Node, "put-back", b); err != nil {
+	if _, err := g.Call(ctx, p.Node, rollbackRPC, word); err != nil {
 		g.cfg.Logger.Info("put_back_not_told", "log", g.cfg.Name, "peer", p.Node, "err", err)
 	}
 }
@@ -115,11 +111,7 @@ type rollbackNotice struct {
 //
 // If the local Raft configuration dates from before the leader joined, this node may have led alone and written
 // conflicting records. The local log is then discarded and copied from the other nodes.
-func (g *Group) serveRollback(_ context.Context, from uint32, request []byte) ([]byte, error) {
-	var word rollbackNotice
-	if err := json.Unmarshal(request, &word); err != nil {
-		return nil, fault.Wrap(err, fault.BadRequest, "replication.putback", "")
-	}
+func (g *Group) serveRollback(_ context.Context, from uint32, word rollbackNotice) (rpc.None, error) {
 	word.Since = time.Now()
 	g.abstainIfBehind(word.Had)
 	if g.watermarks.recordRollback(word.Rollback) {
@@ -128,12 +120,12 @@ func (g *Group) serveRollback(_ context.Context, from uint32, request []byte) ([
 	if voters, _ := g.servers(); len(voters) > 0 && !g.Lists(from) && !g.emptied.Load() { // an emptied node has not led
 		go g.beginResync("its log is an older copy, from before node "+strconv.Itoa(int(from))+" was a member", word.Peers)
 	}
-	return nil, nil
+	return rpc.None{}, nil
 }
 
 // serveWatermark replies with the highest committed log position that this node has seen on the calling node.
-func (g *Group) serveWatermark(_ context.Context, from uint32, _ []byte) ([]byte, error) {
-	return json.Marshal(g.watermarks.get(from))
+func (g *Group) serveWatermark(_ context.Context, from uint32, _ rpc.None) (logEnd, error) {
+	return g.watermarks.get(from), nil
 }
 
 // rollbackGuard is a transport that keeps nodes that lost committed records out of elections, without affecting intact
@@ -260,11 +252,7 @@ func (g *Group) fetchWatermark(node uint32) bool {
 	}
 	ctx, cancel := context.WithTimeout(g.ctx, peerCheckTimeout)
 	defer cancel()
-	reply, err := g.Call(ctx, node, "known", nil)
-	var had logEnd
-	if err == nil {
-		err = json.Unmarshal(reply, &had)
-	}
+	had, err := g.Call(ctx, node, watermarkRPC, rpc.None{})
 	g.abstainIfBehind(had.Index)
 	g.watermarks.mu.Lock()
 	defer g.watermarks.mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/log"
 	"muster/replication/mesh"
 )
@@ -23,12 +24,22 @@ const (
 	rpcTimeout  = 10 * time.Second      // timeout for handling one request
 )
 
-// RPC handles requests from other members. It returns the response, or a fault whose code and public text are sent to
-// the caller.
-type RPC func(ctx context.Context, from uint32, request []byte) ([]byte, error)
+// The RPCs of a group. Those of proposals and reads have binary formats, which their handlers describe.
+const (
+	proposeRPC   rpc.Member[[]byte, []byte]   = "propose"
+	deferredRPC  rpc.Member[[]byte, []byte]   = "propose-deferred"
+	readIndexRPC rpc.Member[rpc.None, []byte] = "read-index"
+	releaseRPC   rpc.Member[[]byte, []byte]   = "release"
+
+	statusRPC    rpc.Member[[]byte, statusReply]      = "status"
+	digestsRPC   rpc.Member[[]byte, digestSample]     = "digests"
+	watermarkRPC rpc.Member[rpc.None, logEnd]         = "known"
+	rollbackRPC  rpc.Member[rollbackNotice, rpc.None] = "put-back"
+	catchUpRPC   rpc.Member[rpc.None, followerState]  = "catch-up"
+)
 
 type rpcHandler struct {
-	fn      RPC
+	fn      func(ctx context.Context, from uint32, request []byte) ([]byte, error)
 	timeout time.Duration
 }
 
@@ -55,15 +66,6 @@ func newRPCPeers(m *mesh.Mesh, stream string) *rpcPeers {
 		serving: map[net.Conn]struct{}{}, handlers: map[string]rpcHandler{}}
 }
 
-// handle registers the handler for an RPC name.
-func (r *rpcPeers) handle(name string, fn RPC) { r.handleWithin(name, rpcTimeout, fn) }
-
-func (r *rpcPeers) handleWithin(name string, timeout time.Duration, fn RPC) {
-	r.mu.Lock()
-	defer r.mu.Unlock()
-	r.handlers[name] = rpcHandler{fn, timeout}
-}
-
 func (r *rpcPeers) close() {
 	r.mu.Lock()
 	r.closed = true
@@ -84,7 +86,11 @@ func (r *rpcPeers) close() {
 
 // call sends an RPC to a node. If a pooled connection is broken it retries once on a new one, which is safe because
 // every RPC is idempotent. The error wraps errUnsent if the request was never sent.
-func (r *rpcPeers) call(ctx context.Context, node uint32, name string, body []byte) ([]byte, error) {
+func (r *rpcPeers) call[Q, A any](ctx context.Context, node uint32, method rpc.Member[Q, A], request Q) (A, error) {
+	return rpc.Result[A](r.send(ctx, node, string(method), rpc.Encode(request)))
+}
+
+func (r *rpcPeers) send(ctx context.Context, node uint32, name string, body []byte) ([]byte, error) {
 	conn := r.pooled(node)
 	fresh := conn == nil
 	if !fresh {
@@ -259,20 +265,33 @@ func (r *rpcPeers) dispatch(ctx context.Context, from uint32, name string, body 
 	return h.fn(ctx, from, body)
 }
 
-// Handle registers the handler for an RPC name (at most 255 bytes).
-func (g *Group) Handle(name string, fn RPC) { g.rpc.handle(name, fn) }
+// Handle registers the handler of an RPC from members, whose name has at most 255 bytes. The handler returns the
+// response, or a fault whose code and public text are sent to the caller.
+func (g *Group) Handle[Q, A any](method rpc.Member[Q, A], fn func(ctx context.Context, from uint32, request Q) (A, error)) {
+	g.HandleWithin(method, rpcTimeout, fn)
+}
 
 // HandleWithin is Handle for a handler that needs more than the usual ten seconds.
-func (g *Group) HandleWithin(name string, timeout time.Duration, fn RPC) {
-	g.rpc.handleWithin(name, timeout, fn)
+func (g *Group) HandleWithin[Q, A any](method rpc.Member[Q, A], timeout time.Duration, fn func(context.Context, uint32, Q) (A, error)) {
+	serve := func(ctx context.Context, from uint32, body []byte) ([]byte, error) {
+		request, err := rpc.Decode[Q](body)
+		if err != nil {
+			return nil, err
+		}
+		return rpc.Response(fn(ctx, from, request))
+	}
+
+	g.rpc.mu.Lock()
+	defer g.rpc.mu.Unlock()
+	g.rpc.handlers[string(method)] = rpcHandler{serve, timeout}
 }
 
 // Call sends an RPC to a member. A call to this node itself bypasses the network.
-func (g *Group) Call(ctx context.Context, node uint32, name string, request []byte) ([]byte, error) {
+func (g *Group) Call[Q, A any](ctx context.Context, node uint32, method rpc.Member[Q, A], request Q) (A, error) {
 	if node == g.cfg.NodeID {
-		return g.rpc.dispatch(ctx, node, name, request)
+		return rpc.Result[A](g.rpc.dispatch(ctx, node, string(method), rpc.Encode(request)))
 	}
-	return g.rpc.call(ctx, node, name, request)
+	return g.rpc.call(ctx, node, method, request)
 }
 
 // rpcServe handles incoming RPCs until the group closes.

@@ -16,6 +16,7 @@ import (
 
 	"muster/fsm"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 )
 
 func TestAppliedSurvivesTheWire(t *testing.T) {
@@ -89,11 +90,13 @@ func TestFalseLengthCostsNothing(t *testing.T) {
 	}
 }
 
+type rawRPC = rpc.Member[[]byte, []byte]
+
 func TestCallsBetweenNodes(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 3, Timing{})
 		for _, n := range c.nodes {
-			n.Handle("who", func(_ context.Context, from uint32, req []byte) ([]byte, error) {
+			n.Handle(rawRPC("who"), func(_ context.Context, from uint32, req []byte) ([]byte, error) {
 				if len(req) == 0 {
 					return nil, fault.New(fault.BadRequest, "who", "", "say something")
 				}
@@ -103,25 +106,25 @@ func TestCallsBetweenNodes(t *testing.T) {
 		a := c.nodes[1]
 		for id := uint32(1); id <= 3; id++ {
 			for range 3 { // over new, pooled and local connections
-				got, err := a.Call(t.Context(), id, "who", []byte("x"))
+				got, err := a.Call(t.Context(), id, rawRPC("who"), []byte("x"))
 				if want := fmt.Sprintf("%d hears x from 1", id); string(got) != want || err != nil {
 					t.Errorf("%q, %v", got, err)
 				}
 			}
-			if _, err := a.Call(t.Context(), id, "who", nil); !fault.Is(err, fault.BadRequest) || fault.Public(err) != "say something" {
+			if _, err := a.Call(t.Context(), id, rawRPC("who"), nil); !fault.Is(err, fault.BadRequest) || fault.Public(err) != "say something" {
 				t.Errorf("a fault came back as %v", err)
 			}
-			if _, err := a.Call(t.Context(), id, "nonsense", nil); !fault.Is(err, fault.NotSupported) {
+			if _, err := a.Call(t.Context(), id, rawRPC("nonsense"), nil); !fault.Is(err, fault.NotSupported) {
 				t.Errorf("an unknown request: %v", err)
 			}
 		}
 		c.nodes[2].stop()
-		if _, err := a.Call(t.Context(), 2, "who", []byte("x")); !fault.Is(err, fault.Unavailable) {
+		if _, err := a.Call(t.Context(), 2, rawRPC("who"), []byte("x")); !fault.Is(err, fault.Unavailable) {
 			t.Errorf("a node that stopped: %v", err)
 		}
 		c.nodes[2].start()
-		c.nodes[2].Handle("who", func(context.Context, uint32, []byte) ([]byte, error) { return []byte("back"), nil })
-		if got, err := a.Call(t.Context(), 2, "who", []byte("x")); string(got) != "back" {
+		c.nodes[2].Handle(rawRPC("who"), func(context.Context, uint32, []byte) ([]byte, error) { return []byte("back"), nil })
+		if got, err := a.Call(t.Context(), 2, rawRPC("who"), []byte("x")); string(got) != "back" {
 			t.Errorf("a node that came back: %q, %v", got, err)
 		}
 	})
@@ -130,7 +133,7 @@ func TestCallsBetweenNodes(t *testing.T) {
 func TestCallWithItsOwnTimeout(t *testing.T) {
 	bubble(t, func(t *testing.T) {
 		c := newCluster(t, 2, Timing{})
-		c.nodes[2].HandleWithin("slow", time.Minute, func(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
+		c.nodes[2].HandleWithin(rawRPC("slow"), time.Minute, func(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
 			began := time.Now()
 			<-ctx.Done()
 			return []byte(time.Since(began).String()), nil
@@ -138,7 +141,7 @@ func TestCallWithItsOwnTimeout(t *testing.T) {
 
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		defer cancel()
-		if got, err := c.nodes[1].Call(ctx, 2, "slow", nil); string(got) != "1m0s" {
+		if got, err := c.nodes[1].Call(ctx, 2, rawRPC("slow"), nil); string(got) != "1m0s" {
 			t.Errorf("the handler had %q: %v", got, err)
 		}
 	})

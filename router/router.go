@@ -181,7 +181,7 @@ func New(o Options) (*Router, error) {
 	r.order.Met = r.dependencyMet
 	r.sessions = session.NewTable(r.ctx, o.NodeID, sessionNode{r}, o.PresenceStore, o.Logger)
 	r.reg, r.jobs = newRegistry(r), jobs.NewRunner(o.State, o.Logger)
-	r.reg.OldOnCallNode(callTerminate, r.terminateHere)
+	r.reg.OnCallNode(callTerminate, r.terminateHere)
 	r.executor = r.newExecutor(o.Features)
 	for _, f := range o.Features {
 		if err := f.Setup(r.reg); err != nil {

@@ -25,13 +25,7 @@ func decodingCalls[Q, A any](h func(*Ctx, Q, func(A, error))) callHandler {
 			return
 		}
 
-		h(c, q, func(response A, err error) {
-			if err != nil {
-				reply(nil, err)
-				return
-			}
-			reply(rpc.Encode(response), nil)
-		})
+		h(c, q, func(response A, err error) { reply(rpc.Response(response, err)) })
 	}
 }
 

@@ -10,6 +10,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/fsm/fsmtest"
+	"muster/internal/rpc"
 	"muster/log"
 	"muster/router/homes"
 )
@@ -29,7 +30,7 @@ func TestCallOnAStoppedRouter(t *testing.T) {
 	r := routerWithPeer(t)
 	r.ctx, r.cancel = context.WithCancel(t.Context())
 	r.cancel()
-	if _, err := r.OldCall(r.ctx, addr("bob"), "q", nil); !errors.Is(err, ErrStopped) {
+	if _, err := r.Call(r.ctx, addr("bob"), rpc.Actor[[]byte, []byte]("q"), nil); !errors.Is(err, ErrStopped) {
 		t.Errorf("a new RPC: %v", err)
 	}
 	if a := r.awaitResponse(t.Context(), nil, "q"); !errors.Is(a.err, ErrStopped) {
@@ -40,9 +41,9 @@ func TestCallOnAStoppedRouter(t *testing.T) {
 func TestResponseLargerThanAFrame(t *testing.T) {
 	simulate(t, 2, func(g *rig) {
 		want := strings.Repeat("abcde", maxReplyPart) + "end"
-		g.nodes[2].r.reg.OldOnCallNode("large", func([]byte) []byte { return []byte(want) })
+		g.nodes[2].r.reg.OnCallNode(rpc.Node[[]byte, []byte]("large"), func([]byte) []byte { return []byte(want) })
 		time.Sleep(time.Second) // a node fails its RPCs to another until it has applied that node's start
-		if got, err := g.nodes[1].r.OldCallNode(context.Background(), 2, "large", nil); err != nil || string(got) != want {
+		if got, err := g.nodes[1].r.CallNode(context.Background(), 2, rpc.Node[[]byte, []byte]("large"), nil); err != nil || string(got) != want {
 			t.Errorf("got %d of %d bytes: %v", len(got), len(want), err)
 		}
 	})

@@ -12,6 +12,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/process/launch"
+	"muster/internal/rpc"
 	"muster/router/stanza"
 )
 
@@ -211,7 +212,7 @@ func TestCallThatHoldsInputOvertakesABacklogOnAnotherNode(t *testing.T) {
 		caller := g.crowd(1, 1)[0].s.JID()
 		g.users(2, "held", "remote", "aside")
 		var ordinary atomic.Bool
-		g.nodes[2].r.reg.OldOnCall("note", func(c *Ctx, _ []byte, reply func([]byte, error)) {
+		g.nodes[2].r.reg.OnCall(rpc.Actor[[]byte, []byte]("note"), func(c *Ctx, _ []byte, reply func([]byte, error)) {
 			if c.User().Local == "aside" {
 				ordinary.Store(true)
 			}
@@ -226,9 +227,9 @@ func TestCallThatHoldsInputOvertakesABacklogOnAnotherNode(t *testing.T) {
 			}
 		}
 		g.nodes[1].r.Active(caller, func(c *Ctx) {
-			c.OldCall(addr("aside"), "note", nil, count)
-			c.OldCallForRemote(addr("remote"), "note", nil, count)
-			(&Ctx{Actor: c.Actor, Session: c.Sessions()[0]}).OldCall(addr("held"), "note", nil, count)
+			c.Call(addr("aside"), rpc.Actor[[]byte, []byte]("note"), nil, count)
+			c.CallForRemote(addr("remote"), rpc.Actor[[]byte, []byte]("note"), nil, count)
+			(&Ctx{Actor: c.Actor, Session: c.Sessions()[0]}).Call(addr("held"), rpc.Actor[[]byte, []byte]("note"), nil, count)
 		})
 		time.Sleep(time.Second)
 		synctest.Wait()
@@ -250,7 +251,7 @@ func TestLateCallIsNotSent(t *testing.T) {
 		release := holdOrdinaryStarts(r)
 		var got error
 		r.Active(c.s.JID(), func(c *Ctx) {
-			c.OldCall(c.User(), "unknown", nil, func(_ *Ctx, _ []byte, err error) { got = err })
+			c.Call(c.User(), rpc.Actor[[]byte, []byte]("unknown"), nil, func(_ *Ctx, _ []byte, err error) { got = err })
 		})
 		r.promote(c.s.JID())
 

@@ -12,6 +12,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router/stanza"
 )
 
@@ -43,7 +44,7 @@ func (f *countingService) Setup(reg *Registry) error {
 			c.Reply(response)
 		}})
 	reg.HandleIQ(scope, "urn:count", "query", func(c *Ctx, iq *stanza.Packet) { c.Reply(iq.Result(nil)) })
-	reg.OldOnCall("count", func(c *Ctx, body []byte, reply func([]byte, error)) {
+	reg.OnCall(rpc.Actor[[]byte, []byte]("count"), func(c *Ctx, body []byte, reply func([]byte, error)) {
 		if len(body) == 0 {
 			reply(nil, fault.New(fault.BadRequest, "count", "", "what?"))
 			return
@@ -94,17 +95,17 @@ func TestServiceActors(t *testing.T) {
 		alice.want("message error x far remote-server-not-found")
 
 		for id, n := range g.nodes {
-			response, err := n.r.OldCall(context.Background(), serviceJID, "count", []byte("state"))
+			response, err := n.r.Call(context.Background(), serviceJID, rpc.Actor[[]byte, []byte]("count"), []byte("state"))
 			if want := fmt.Sprintf("state of x@count.%s at %d", testDomain, home.Node); err != nil || string(response) != want {
 				t.Errorf("node %d was answered %q, %v", id, response, err)
 			}
-			if _, err = n.r.OldCall(context.Background(), serviceJID, "count", nil); !fault.Is(err, fault.BadRequest) || fault.Public(err) != "what?" {
+			if _, err = n.r.Call(context.Background(), serviceJID, rpc.Actor[[]byte, []byte]("count"), nil); !fault.Is(err, fault.BadRequest) || fault.Public(err) != "what?" {
 				t.Errorf("node %d was refused with %v", id, err)
 			}
-			if response, err = n.r.OldCall(context.Background(), addr("bob"), "count", []byte("user")); err != nil || !strings.HasSuffix(string(response), "at 1") {
+			if response, err = n.r.Call(context.Background(), addr("bob"), rpc.Actor[[]byte, []byte]("count"), []byte("user")); err != nil || !strings.HasSuffix(string(response), "at 1") {
 				t.Errorf("node %d was answered %q, %v about a user", id, response, err)
 			}
-			if _, err = n.r.OldCall(context.Background(), addr("nobody"), "count", nil); !fault.Is(err, fault.NotFound) {
+			if _, err = n.r.Call(context.Background(), addr("nobody"), rpc.Actor[[]byte, []byte]("count"), nil); !fault.Is(err, fault.NotFound) {
 				t.Errorf("node %d was told %v about nobody", id, err)
 			}
 		}
@@ -128,7 +129,7 @@ func TestServiceActorMoves(t *testing.T) {
 		g.kill(3)
 		answers := make(chan string, 1)
 		go func() {
-			response, err := g.nodes[1].r.OldCall(context.Background(), serviceJID, "count", []byte("state"))
+			response, err := g.nodes[1].r.Call(context.Background(), serviceJID, rpc.Actor[[]byte, []byte]("count"), []byte("state"))
 			answers <- fmt.Sprint(string(response), err)
 		}()
 		time.Sleep(SilentAfter)

@@ -11,13 +11,15 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/router/presencestore"
 	"muster/router/stanza"
 )
 
 const (
-	callTerminate    = "router.terminate" // the body is a bare or full JID
-	terminateTimeout = 5 * time.Second    // a failed node is normally declared down by then
+	callTerminate rpc.Node[string, rpc.None] = "router.terminate" // the request is a bare or full JID
+
+	terminateTimeout = 5 * time.Second // a failed node is normally declared down by then
 	terminateRetry   = 100 * time.Millisecond
 	terminateReason  = "the session was ended by an administrator"
 )
@@ -55,7 +57,7 @@ func (r *Router) TerminateSessions(ctx context.Context, who jid.JID) (confirmed 
 
 func (r *Router) terminateAt(ctx context.Context, node uint32, who jid.JID) bool {
 	for ctx.Err() == nil && (node == r.node || r.upInLog(node)) {
-		_, err := r.OldCallNode(ctx, node, callTerminate, who.Append(nil))
+		_, err := r.CallNode(ctx, node, callTerminate, who.String())
 		if err == nil {
 			return true
 		}
@@ -76,10 +78,10 @@ func (r *Router) stillShows(n cluster.Node, who jid.JID) error {
 		"node "+n.Name+" did not respond, so its sessions may continue; try again")
 }
 
-func (r *Router) terminateHere(body []byte) []byte {
-	who, err := jid.Parse(string(body))
+func (r *Router) terminateHere(name string) (none rpc.None) {
+	who, err := jid.Parse(name)
 	if err != nil {
-		return nil
+		return none
 	}
 
 	for _, s := range r.sessions.Of(who.Bare()) {
@@ -93,5 +95,5 @@ func (r *Router) terminateHere(body []byte) []byte {
 			fn(who)
 		}
 	}
-	return nil
+	return none
 }

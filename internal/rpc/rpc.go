@@ -31,6 +31,21 @@ type Member[Request, Response any] string
 // None is an empty request or response.
 type None struct{}
 
+// Null is an empty request that is sent as the JSON value null. A new RPC uses None.
+type Null struct{}
+
+// MarshalJSON implements json.Marshaler.
+func (Null) MarshalJSON() ([]byte, error) { return []byte("null"), nil }
+
+// Nullable is a pointer that is sent as the JSON value null if it is nil. A new RPC uses a plain pointer.
+type Nullable[T any] struct{ Value *T }
+
+// EncodeRPC implements Encoding.
+func (n *Nullable[T]) EncodeRPC() []byte { return encodeJSON(n.Value) }
+
+// DecodeRPC implements Encoding.
+func (n *Nullable[T]) DecodeRPC(body []byte) error { return json.Unmarshal(body, &n.Value) }
+
 // Encoding is implemented by the pointer to a request or response that has a format of its own.
 type Encoding interface {
 	EncodeRPC() []byte
@@ -56,10 +71,13 @@ func Encode[T any](v T) []byte {
 	case Encoding:
 		return p.EncodeRPC()
 	}
+	return encodeJSON(v)
+}
 
+func encodeJSON(v any) []byte {
 	body, err := json.Marshal(v)
 	if err != nil {
-		panic(fault.Wrap(err, fault.Internal, "rpc.encode", reflect.TypeFor[T]().String()))
+		panic(fault.Wrap(err, fault.Internal, "rpc.encode", reflect.TypeOf(v).String()))
 	}
 	return body
 }
@@ -104,4 +122,12 @@ func Result[T any](body []byte, err error) (T, error) {
 		return zero, err
 	}
 	return Decode[T](body)
+}
+
+// Response encodes the response of a handler that may have failed.
+func Response[T any](v T, err error) ([]byte, error) {
+	if err != nil {
+		return nil, err
+	}
+	return Encode(v), nil
 }

@@ -33,8 +33,7 @@ func (t *Table) passOn(ctx context.Context, tr *Transfer, nodes []keeper, adopt 
 			return
 		}
 
-		var taken bool
-		err := t.call(ctx, k.node, callTake, takeRequest{tr.Session, tr.Claims, adopt}, &taken)
+		taken, err := t.call(ctx, k.node, callTake, takeRequest{tr.Session, tr.Claims, adopt})
 		if err == nil && taken {
 			return
 		}

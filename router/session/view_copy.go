@@ -270,7 +270,7 @@ func (t *Table) sendUpdates(to keeper, updates []copyUpdate) (unknown []uint64, 
 			updates = updates[1:]
 		}
 
-		reply, err := t.node.CallNode(ctx, to.node, callCopy, body)
+		reply, err := t.node.CallNode(ctx, to.node, string(callCopy), body)
 		if err != nil {
 			return nil, err
 		}

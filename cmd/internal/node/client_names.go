@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"strings"
@@ -10,16 +9,16 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/feature/presence/composed"
-	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router/stanza"
 )
 
 // Only a session's node knows the name of its client. It is asked when an administrator looks, so that logins
 // replicate nothing for it.
 const (
-	askClientNames  = "client-names" // the name of the request between nodes
-	clientNamesTime = time.Second    // after which a node's sessions are shown without these names
+	askClientNames  rpc.Member[[]string, map[string]string] = "client-names"
+	clientNamesTime                                         = time.Second // after which a node's sessions are shown without these names
 )
 
 // clientNamer names sessions for administrators.
@@ -77,17 +76,12 @@ func softwareOf(presence []byte) string {
 }
 
 // serveClientNames answers another node, or this one.
-func (n *Node) serveClientNames(_ context.Context, _ uint32, request []byte) ([]byte, error) {
-	var users []string
-	if err := json.Unmarshal(request, &users); err != nil {
-		return nil, fault.Wrap(err, fault.BadRequest, "node.client-names", "")
-	}
-
+func (n *Node) serveClientNames(_ context.Context, _ uint32, users []string) (map[string]string, error) {
 	accounts := map[jid.JID]bool{}
 	for _, name := range users {
 		if account, err := jid.Parse(name); err == nil {
 			accounts[account] = true
 		}
 	}
-	return json.Marshal(n.clients.ClientNames(accounts))
+	return n.clients.ClientNames(accounts), nil
 }

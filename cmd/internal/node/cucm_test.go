@@ -17,6 +17,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 )
 
 // phoned is a node beside a call manager.
@@ -96,7 +97,7 @@ func (p *phoned) status() *cucm.Status { return p.do("sync.status", &operation.N
 // wake has it ask for changes at once.
 func (p *phoned) wake() {
 	p.t.Helper()
-	if _, err := p.router.OldCallNode(p.t.Context(), p.Identity().NodeID, "sync.wake", nil); err != nil {
+	if _, err := p.router.CallNode(p.t.Context(), p.Identity().NodeID, rpc.Node[[]byte, []byte]("sync.wake"), nil); err != nil {
 		p.t.Fatal(err)
 	}
 }

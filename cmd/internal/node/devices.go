@@ -2,18 +2,17 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"muster/feature/clients/devices"
-	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 )
 
 // The names of the requests between nodes.
 const (
-	askDevices = "devices" // a user's devices and sessions
-	askLogOut  = "log-out" // ends the session of a full JID for its user
+	askDevices rpc.Member[quotedJID, devices.Inventory] = "devices" // a user's devices and sessions
+	askLogOut  rpc.Member[quotedJID, struct{}]          = "log-out" // ends the session of a full JID for its user
 )
 
 // deviceHost is the node as a user's list of logins sees it.
@@ -23,7 +22,7 @@ var _ devices.Host = deviceHost{}
 
 // Inventory implements devices.Host.
 func (h deviceHost) Inventory(ctx context.Context, user jid.JID) (all devices.Inventory) {
-	missing := askAll(ctx, h.n, askDevices, loginsTime, user.String(), func(one devices.Inventory) {
+	missing := askAll(ctx, h.n, askDevices, loginsTime, quotedJID(user.String()), func(one devices.Inventory) {
 		all.Devices = append(all.Devices, one.Devices...)
 		all.Sessions = append(all.Sessions, one.Sessions...)
 	})
@@ -33,39 +32,34 @@ func (h deviceHost) Inventory(ctx context.Context, user jid.JID) (all devices.In
 
 // Terminate implements devices.Host.
 func (h deviceHost) Terminate(ctx context.Context, client jid.JID) error {
-	askAll(ctx, h.n, askLogOut, time.Second, client.String(), func(struct{}) {})
+	askAll(ctx, h.n, askLogOut, time.Second, quotedJID(client.String()), func(struct{}) {})
 	return h.n.terminateSessions(ctx, client) // it confirms the end, and covers failed nodes
 }
 
-func jidIn(request []byte) (jid.JID, error) {
-	var name string
-	if err := json.Unmarshal(request, &name); err != nil {
-		return jid.JID{}, fault.Wrap(err, fault.BadRequest, "node.devices", "")
-	}
-	return jid.Parse(name)
-}
+// quotedJID is a JID as a JSON string.
+type quotedJID string
 
 // serveLogOut answers another node, or this one.
-func (n *Node) serveLogOut(_ context.Context, _ uint32, request []byte) ([]byte, error) {
-	client, err := jidIn(request)
+func (n *Node) serveLogOut(_ context.Context, _ uint32, name quotedJID) (struct{}, error) {
+	client, err := jid.Parse(string(name))
 	if err != nil {
-		return nil, err
+		return struct{}{}, err
 	}
 
 	n.clients.LogOut(client, "the login was ended from another device")
-	return json.Marshal(struct{}{})
+	return struct{}{}, nil
 }
 
 // serveDevices answers another node, or this one.
-func (n *Node) serveDevices(_ context.Context, _ uint32, request []byte) ([]byte, error) {
-	user, err := jidIn(request)
+func (n *Node) serveDevices(_ context.Context, _ uint32, name quotedJID) (devices.Inventory, error) {
+	user, err := jid.Parse(string(name))
 	if err != nil {
-		return nil, err
+		return devices.Inventory{}, err
 	}
 
 	here := devices.Inventory{Devices: n.logins.Of(user.String()).Devices}
 	for _, c := range n.clients.Clients(user) {
 		here.Sessions = append(here.Sessions, devices.Session{Resource: c.Resource, Client: c.Name, Address: c.Address, Since: c.Since})
 	}
-	return json.Marshal(here)
+	return here, nil
 }

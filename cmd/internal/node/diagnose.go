@@ -3,7 +3,6 @@ package node
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	nethttp "net/http"
@@ -25,13 +24,14 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 )
 
 const (
-	askDiagnosis  = "diagnosis"      // the name of the request between nodes
-	diagnosisTime = 20 * time.Second // for a node's answer, besides its profile
-	describeTime  = 10 * time.Second // of that, for what the node asks of the others
-	maxSlowdown   = 6                // of diagnosisTime during a CPU shortage
+	askDiagnosis  rpc.Member[diagnosisQuery, []byte] = "diagnosis"      // the name of the request between nodes
+	diagnosisTime                                    = 20 * time.Second // for a node's answer, besides its profile
+	describeTime                                     = 10 * time.Second // of that, for what the node asks of the others
+	maxSlowdown                                      = 6                // of diagnosisTime during a CPU shortage
 
 	longestDiagnosis = maxSlowdown*diagnosisTime + diagnosis.MaxProfile
 )
@@ -42,11 +42,7 @@ type diagnosisQuery struct {
 }
 
 // serveDiagnosis answers another node, or this one, with a ZIP archive about this node.
-func (n *Node) serveDiagnosis(ctx context.Context, _ uint32, request []byte) ([]byte, error) {
-	var q diagnosisQuery
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, fault.Wrap(err, fault.BadRequest, "node.diagnose", "")
-	}
+func (n *Node) serveDiagnosis(ctx context.Context, _ uint32, q diagnosisQuery) ([]byte, error) {
 	var b bytes.Buffer
 	f := diagnosis.New(&b, n.secrets()...)
 	f.ProfileCPU(ctx, q.Profile) // first, because the rest can take longer than the problem lasts
@@ -156,7 +152,6 @@ func (n *Node) collectDiagnosis(ctx context.Context, in *adminapi.Diagnose) (*st
 	slowdown := time.Duration(min(n.shortage.factor(), maxSlowdown))
 	ctx, cancel := context.WithTimeout(ctx, slowdown*diagnosisTime+min(in.Profile, diagnosis.MaxProfile))
 	defer cancel()
-	request, _ := json.Marshal(diagnosisQuery{in.Profile}) // a number always can be
 	var (
 		mu    sync.Mutex
 		asked sync.WaitGroup
@@ -165,7 +160,7 @@ func (n *Node) collectDiagnosis(ctx context.Context, in *adminapi.Diagnose) (*st
 	)
 	for _, peer := range cluster.Nodes(n.machine) {
 		asked.Go(func() {
-			answer, err := n.group.Call(ctx, peer.ID, askDiagnosis, request)
+			answer, err := n.group.Call(ctx, peer.ID, askDiagnosis, diagnosisQuery{in.Profile})
 			mu.Lock()
 			defer mu.Unlock()
 			if err != nil {

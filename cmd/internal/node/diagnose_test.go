@@ -106,7 +106,7 @@ func TestDiagnosisHidesTheWebhookHost(t *testing.T) {
 			t.Fatal(err)
 		}
 
-		archive, err := n.serveDiagnosis(t.Context(), 0, []byte("{}"))
+		archive, err := n.serveDiagnosis(t.Context(), 0, diagnosisQuery{})
 		if err != nil {
 			t.Fatal(err)
 		}

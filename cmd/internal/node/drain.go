@@ -2,7 +2,6 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -14,12 +13,13 @@ import (
 	"muster/internal/fault"
 	"muster/internal/network/heartbeat"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/monitor"
 )
 
 const (
-	drainRPC     = "drain"
-	drainTimeout = 3 * time.Second // for a node's answer
+	drainRPC     rpc.Member[bool, rpc.None] = "drain"
+	drainTimeout                            = 3 * time.Second // for a node's answer
 	// drainAlone is how long a drain outlasts the last other ready node. Then this node takes clients again.
 	drainAlone = 2 * time.Second
 	// stopAlone replaces drainAlone before a stop while Topology.AwaitsReadiness holds. Giving up would disconnect all
@@ -66,23 +66,18 @@ func (n *Node) setDrain(on bool) error {
 }
 
 // serveDrain answers another node, or this one.
-func (n *Node) serveDrain(_ context.Context, _ uint32, request []byte) ([]byte, error) {
-	var on bool
-	if err := json.Unmarshal(request, &on); err != nil {
-		return nil, fault.Wrap(err, fault.BadRequest, "node.drain", "")
-	}
+func (n *Node) serveDrain(_ context.Context, _ uint32, on bool) (rpc.None, error) {
 	if !on && n.drain.final.Load() {
-		return nil, fault.New(fault.Conflict, "node.drain", n.identity.Name, n.identity.Name+" is draining because it is being stopped; start it again afterwards")
+		return rpc.None{}, fault.New(fault.Conflict, "node.drain", n.identity.Name, n.identity.Name+" is draining because it is being stopped; start it again afterwards")
 	}
-	return nil, n.setDrain(on)
+	return rpc.None{}, n.setDrain(on)
 }
 
 // requestDrain begins or ends the drain of any node.
 func (n *Node) requestDrain(ctx context.Context, node uint32, on bool) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	request, _ := json.Marshal(on) // cannot fail
-	_, err := n.group.Call(ctx, node, drainRPC, request)
+	_, err := n.group.Call(ctx, node, drainRPC, on)
 	return err
 }
 

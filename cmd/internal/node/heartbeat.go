@@ -11,11 +11,12 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/network/heartbeat"
 	"muster/internal/process/metric"
+	"muster/internal/rpc"
 	"muster/monitor"
 	"muster/replication"
 )
 
-const heartbeatRPC = "heartbeat"
+const heartbeatRPC rpc.Member[[]byte, []byte] = "heartbeat"
 
 // standing is what the node derives from the heartbeats about itself. watchPeers writes it.
 type standing struct {

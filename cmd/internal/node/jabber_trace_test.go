@@ -64,7 +64,7 @@ func testJabberTrace(t *testing.T) {
 
 // bundleFile returns a file of the node's part of the support bundle.
 func (l *lab) bundleFile(name string) string {
-	bundle, err := l.serveDiagnosis(l.t.Context(), 0, []byte("{}"))
+	bundle, err := l.serveDiagnosis(l.t.Context(), 0, diagnosisQuery{})
 	l.check(err)
 	archive, err := zip.NewReader(bytes.NewReader(bundle), int64(len(bundle)))
 	l.check(err)

@@ -2,29 +2,24 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"muster/auth/history"
 	"muster/edges/http/adminapi"
 	"muster/feature/operations/activity"
-	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 )
 
 // Each node knows the logins of its own clients; an administrator asks any of them about all.
 const (
-	askLogins  = "logins"        // the name of the request between nodes
-	loginsTime = 3 * time.Second // for a node's answer
+	askLogins  rpc.Member[adminapi.LoginQuery, adminapi.Logins] = "logins"        // the name of the request between nodes
+	loginsTime                                                  = 3 * time.Second // for a node's answer
 )
 
 // serveLogins answers another node, or this one.
-func (n *Node) serveLogins(_ context.Context, _ uint32, request []byte) ([]byte, error) {
-	var q adminapi.LoginQuery
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, fault.Wrap(err, fault.BadRequest, "node.logins", "")
-	}
+func (n *Node) serveLogins(_ context.Context, _ uint32, q adminapi.LoginQuery) (adminapi.Logins, error) {
 	out := adminapi.Logins{}
 	if q.Unlock != "" {
 		out.Unlocked = n.auth.Unlock(q.Unlock)
@@ -37,7 +32,7 @@ func (n *Node) serveLogins(_ context.Context, _ uint32, request []byte) ([]byte,
 	}
 	if q.User == "" {
 		out.Refusals = n.visits(n.logins.Recent())
-		return json.Marshal(out)
+		return out, nil
 	}
 	if account, err := jid.Parse(q.User); err == nil {
 		for _, c := range n.clients.Clients(account) {
@@ -47,7 +42,7 @@ func (n *Node) serveLogins(_ context.Context, _ uint32, request []byte) ([]byte,
 	}
 	r := n.logins.Of(q.User)
 	out.Logins, out.Refusals = n.visits(r.Logins), n.visits(r.Refusals)
-	return json.Marshal(out)
+	return out, nil
 }
 
 func (n *Node) visits(list []history.Visit) []adminapi.Visit {

@@ -2,16 +2,15 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
-	"muster/internal/fault"
 	"muster/internal/model/tracing"
+	"muster/internal/rpc"
 )
 
 const (
-	askTrace  = "trace" // the name of the request between nodes
-	traceTime = 3 * time.Second
+	askTrace  rpc.Member[tracing.TraceQuery, []tracing.TraceStep] = "trace"
+	traceTime                                                     = 3 * time.Second
 )
 
 // tracer is the feature that traces messages.
@@ -21,16 +20,12 @@ type tracer interface {
 }
 
 // serveTrace answers another node, or this one, with what happened here.
-func (n *Node) serveTrace(_ context.Context, _ uint32, request []byte) ([]byte, error) {
-	var q tracing.TraceQuery
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, fault.Wrap(err, fault.BadRequest, "node.trace", "")
-	}
+func (n *Node) serveTrace(_ context.Context, _ uint32, q tracing.TraceQuery) ([]tracing.TraceStep, error) {
 	var steps []tracing.TraceStep
 	for _, t := range partsAs[tracer](n) {
 		steps = t.TraceSteps(q, n.identity.Name)
 	}
-	return json.Marshal(steps)
+	return steps, nil
 }
 
 // traceMessages traces messages across all nodes.

@@ -2,37 +2,37 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"runtime/metrics"
 	"slices"
 	"strings"
 	"time"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/rpc"
 	"muster/monitor"
 )
 
 // Each node knows how it is; the web console of any of them shows all.
 const (
-	askFigures  = "figures"       // the name of the request between nodes
-	figuresTime = 2 * time.Second // for a node's answer
+	askFigures  rpc.Member[rpc.Null, adminapi.Figures] = "figures"       // the name of the request between nodes
+	figuresTime                                        = 2 * time.Second // for a node's answer
 )
 
 // memoryTaken is what the Go runtime has of the system.
 const memoryTaken = "/memory/classes/total:bytes"
 
 // serveFigures answers another node, or this one.
-func (n *Node) serveFigures(ctx context.Context, _ uint32, _ []byte) ([]byte, error) {
+func (n *Node) serveFigures(ctx context.Context, _ uint32, _ rpc.Null) (adminapi.Figures, error) {
 	s, err := n.Operator().Services(ctx)
 	if err != nil {
-		return nil, err
+		return adminapi.Figures{}, err
 	}
 	memory := []metrics.Sample{{Name: memoryTaken}}
 	metrics.Read(memory)
 	f := adminapi.Figures{Node: n.identity.Name, Clock: time.Now(), Started: n.began, Connections: int(n.clients.Figures().Connections), Messages: n.router.Stats().MessagesDelivered,
 		FreeBytes: n.space.State().Free, Disk: n.diskForecast.Load(), MemoryBytes: memory[0].Value.Uint64(), Services: s.Services, Certificates: n.shownCertificates()}
 	f.Ready, f.Reason = n.ready()
-	return json.Marshal(f)
+	return f, nil
 }
 
 // ahead is by how many milliseconds a clock that was read between two moments differs from this one for certain.
@@ -51,7 +51,7 @@ func ahead(clock, asked, answered time.Time) float64 {
 // askAboutFigures asks all nodes at once, and returns what they say in order of name.
 func (n *Node) askAboutFigures(ctx context.Context) (out []adminapi.Figures) {
 	asked := time.Now()
-	askAll(ctx, n, askFigures, figuresTime, nil, func(f adminapi.Figures) {
+	askAll(ctx, n, askFigures, figuresTime, rpc.Null{}, func(f adminapi.Figures) {
 		f.AheadMS = ahead(f.Clock, asked, time.Now())
 		out = append(out, f)
 	})
@@ -62,6 +62,6 @@ func (n *Node) askAboutFigures(ctx context.Context) (out []adminapi.Figures) {
 // askAboutAlarms returns the active alarms of each node that answers.
 func (n *Node) askAboutAlarms(ctx context.Context) map[string][]monitor.Alarm {
 	all := map[string][]monitor.Alarm{}
-	askAll(ctx, n, askAlarms, alarmsTime, nil, func(one nodeAlarms) { all[one.Node] = one.Active })
+	askAll(ctx, n, askAlarms, alarmsTime, rpc.Null{}, func(one nodeAlarms) { all[one.Node] = one.Active })
 	return all
 }

@@ -2,17 +2,17 @@ package node
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"muster/cmd/internal/node/operate"
 	"muster/feature/operations/notify"
+	"muster/internal/rpc"
 	"muster/monitor"
 )
 
 const (
-	askAlarms  = "alarms" // the name of the request between nodes
-	alarmsTime = 2 * time.Second
+	askAlarms  rpc.Member[rpc.Null, nodeAlarms] = "alarms"
+	alarmsTime                                  = 2 * time.Second
 )
 
 // nodeAlarms is a node's word about its alarms.
@@ -22,8 +22,8 @@ type nodeAlarms struct {
 }
 
 // serveAlarms answers another node, or this one.
-func (n *Node) serveAlarms(context.Context, uint32, []byte) ([]byte, error) {
-	return json.Marshal(nodeAlarms{n.identity.Name, n.alarms.Active()})
+func (n *Node) serveAlarms(context.Context, uint32, rpc.Null) (nodeAlarms, error) {
+	return nodeAlarms{n.identity.Name, n.alarms.Active()}, nil
 }
 
 // named returns the alarms under their cluster-wide names: a node's own has the name under which the others repeat it.
@@ -52,7 +52,7 @@ func (t teller) Name() string { return t.n.identity.Name }
 // Alarms implements notify.Host.
 func (t teller) Alarms(ctx context.Context) (map[string][]monitor.Alarm, []string) {
 	all := map[string][]monitor.Alarm{}
-	return all, askAll(ctx, t.n, askAlarms, alarmsTime, nil, func(one nodeAlarms) { all[one.Node] = one.named() })
+	return all, askAll(ctx, t.n, askAlarms, alarmsTime, rpc.Null{}, func(one nodeAlarms) { all[one.Node] = one.named() })
 }
 
 // HAFacts implements notify.Host.

@@ -16,6 +16,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/internal/testutil/slow"
 	"muster/log"
 	"muster/monitor"
@@ -136,7 +137,7 @@ func testSiteRecovery(t *testing.T) {
 
 	// A first attempt was interrupted when only one survivor had stored the fence.
 	fence, _ := json.Marshal(pki.Fence{ID: "first", Lost: []uint32{1, 2, 3}, Survivors: map[uint32]string{4: pki.KeyHash(a.Identity().Cert), 5: pki.KeyHash(b.Identity().Cert)}})
-	if _, err := a.Group().Call(t.Context(), 5, "recovery-fence", fence); err != nil {
+	if _, err := a.Group().Call(t.Context(), 5, rpc.Member[[]byte, []byte]("recovery-fence"), fence); err != nil {
 		t.Fatal(err)
 	}
 	b.Kill()

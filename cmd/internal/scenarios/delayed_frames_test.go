@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router/stanza"
 )
 
@@ -50,7 +51,7 @@ func healLinks(w *world) {
 
 func bobIsIn(t *testing.T, w *world, room jid.JID) bool {
 	t.Helper()
-	answer, err := w.router.OldCall(context.Background(), room, "rooms.show", nil)
+	answer, err := w.router.Call(context.Background(), room, rpc.Actor[[]byte, []byte]("rooms.show"), nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/internal/testutil/slow"
 	"muster/router/stanza"
 )
@@ -43,7 +44,7 @@ func roomView(room jid.JID, nick string, got []*stanza.Packet) (occupants, bodie
 // occupantsOf returns the room's own list in the form of roomView.
 func occupantsOf(t *testing.T, w *world, room jid.JID) (all []string) {
 	t.Helper()
-	answer, err := w.router.OldCall(context.Background(), room, "rooms.show", nil)
+	answer, err := w.router.Call(context.Background(), room, rpc.Actor[[]byte, []byte]("rooms.show"), nil)
 	var shown struct {
 		Occupants []struct{ Nickname, Role string }
 	}

@@ -21,6 +21,7 @@ import (
 	"muster/internal/admin/composedapi"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/internal/security/certs"
 	"muster/internal/testutil/freeport"
 	"muster/monitor"
@@ -109,7 +110,7 @@ func (o *office) connected() {
 		for to := range o.nodes {
 			for from != to {
 				once, done := context.WithTimeout(ctx, 200*time.Millisecond)
-				_, err := n.router.OldCallNode(once, to, "are you there", nil)
+				_, err := n.router.CallNode(once, to, rpc.Node[[]byte, []byte]("are you there"), nil)
 				done()
 				if fault.Is(err, fault.NotSupported) { // an answer
 					break
