@@ -19,8 +19,8 @@ const maxTargets = 4 << 20
 
 // Tables of actions.
 var (
-	RunningTable = fsm.NewTable[[]byte, []byte]("audit.running", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)).Since(log.AtomicAudit) // ID → auditpb.NoteRow of an action without an outcome
-	endedTable   = fsm.NewTable[[]byte, []byte]("audit.ended", fsm.Impersonal).Since(log.AtomicAudit)                                  // ID → sequence number of its newest audit entry
+	RunningTable = fsm.NewTable[string, *auditpb.NoteRow]("audit.running", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)).Since(log.AtomicAudit) // the actions without an outcome, by ID
+	endedTable   = fsm.NewTable[string, uint64]("audit.ended", fsm.Impersonal).Since(log.AtomicAudit)                                            // ID → sequence number of its newest audit entry
 )
 
 // Result values of an action's note. There is none if the note stored nothing.
@@ -61,12 +61,9 @@ func noteOf(n Event, phase auditpb.Note_Phase) *auditpb.Note {
 
 // Running returns the actions that have no outcome yet, newest first.
 func Running(r fsm.Reader) (all []Event) {
-	r.Scan(RunningTable, nil, nil, func(_, v []byte) bool {
-		var row auditpb.NoteRow
-		fsm.Decode(RunningTable, v, &row)
-		all = append(all, redact(decode(0, &row)))
-		return true
-	})
+	for row := range RunningTable.Values(r) {
+		all = append(all, redact(decode(0, row)))
+	}
 	slices.SortStableFunc(all, func(a, b Event) int { return b.Time.Compare(a.Time) })
 	return all
 }
@@ -103,18 +100,17 @@ func advance(tx *fsm.Tx, e *log.Entry, note *auditpb.Note) {
 		return
 	}
 
-	tx.Save(RunningTable, []byte(note.Id), row)
+	RunningTable.Put(tx, note.Id, row)
 	tx.SetResult([]byte(IsRunning))
 }
 
 // loadAction returns what is stored about a note's action, or a new row.
 func loadAction(tx *fsm.Tx, e *log.Entry, note *auditpb.Note) (row *auditpb.NoteRow, ended bool) {
-	row = &auditpb.NoteRow{}
-	if fsm.Load(tx, RunningTable, []byte(note.Id), row) {
+	if row, ok := RunningTable.Get(tx, note.Id); ok {
 		return row, false
 	}
-	if number, ok := tx.Get(endedTable, []byte(note.Id)); ok {
-		return row, fsm.Load(tx, Table, number, row)
+	if number, ok := endedTable.Get(tx, note.Id); ok {
+		return Table.Get(tx, number)
 	}
 	return newRow(tx, e, note), false
 }
@@ -143,21 +139,20 @@ func finish(tx *fsm.Tx, row *auditpb.NoteRow) {
 
 	row.Time = tx.Time().UnixNano()
 	number := appendRow(tx, row)
-	tx.Delete(RunningTable, []byte(note.Id))
-	tx.Put(endedTable, []byte(note.Id), key(number))
+	RunningTable.Delete(tx, note.Id)
+	endedTable.Put(tx, note.Id, number)
 	tx.SetResult([]byte(HasEnded))
 }
 
 // remove deletes an audit entry, and with it the ID of its action.
-func remove(tx *fsm.Tx, number []byte) {
-	var row auditpb.NoteRow
-	if tx.Version() >= log.AtomicAudit && fsm.Load(tx, Table, number, &row) {
-		id := []byte(row.Note.GetId())
-		if newest, _ := tx.Get(endedTable, id); string(newest) == string(number) {
-			tx.Delete(endedTable, id)
+func remove(tx *fsm.Tx, number uint64) {
+	if tx.Version() >= log.AtomicAudit {
+		row, exists := Table.Get(tx, number)
+		if id := row.Note.GetId(); exists && endedTable.Value(tx, id) == number {
+			endedTable.Delete(tx, id)
 		}
 	}
-	tx.Delete(Table, number)
+	Table.Delete(tx, number)
 }
 
 // Split divides a subject between words into parts that each fit an event. "..." marks where it continues.

@@ -9,7 +9,6 @@
 package audit
 
 import (
-	"encoding/binary"
 	"time"
 
 	"muster/fsm"
@@ -32,12 +31,12 @@ var MaxEntries = config.Int("audit.max_notes", 100_000, 1000, 10_000_000, config
 
 // Tables of this module.
 var (
-	Table      = fsm.NewTable[[]byte, []byte]("audit.notes", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // sequence number → audit entry
-	countTable = fsm.NewTable[[]byte, []byte]("audit.count", fsm.Impersonal)                                // a single row with the number of audit entries and the last sequence number
+	Table      = fsm.NewTable[uint64, *auditpb.NoteRow]("audit.notes", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // by sequence number
+	countTable = fsm.NewTable[fsm.None, *auditpb.CountRow]("audit.count", fsm.Impersonal)
 
-	refusalTable = fsm.NewTable[[]byte, []byte]("audit.refusals", fsm.Impersonal).Since(7) // sequence numbers of the entries with an error
+	refusalTable = fsm.NewTable[uint64, fsm.None]("audit.refusals", fsm.Impersonal).Since(7) // sequence numbers of the entries with an error
 
-	retainedTable = fsm.NewTable[[]byte, []byte]("audit.retained", fsm.Impersonal).Since(log.AuditRetention) // sequence number → time of a security entry beyond audit.max_notes
+	retainedTable = fsm.NewTable[uint64, int64]("audit.retained", fsm.Impersonal).Since(log.AuditRetention) // sequence number → time of a security entry beyond audit.max_notes
 )
 
 // Module returns the state machine module that stores the audit log.
@@ -104,25 +103,22 @@ func newRow(tx *fsm.Tx, e *log.Entry, note *auditpb.Note) *auditpb.NoteRow {
 
 // appendRow stores an audit entry, queues it for the SIEM, and returns its sequence number.
 func appendRow(tx *fsm.Tx, row *auditpb.NoteRow) uint64 {
-	var count auditpb.CountRow
-	fsm.Load(tx, countTable, nil, &count)
+	count := countTable.Value(tx, fsm.None{})
 	count.Notes, count.Last = count.Notes+1, count.Last+1
 	if most := uint64(MaxEntries.Get(tx, 0)); tx.Version() < 7 {
-		prune(tx, &count, most)
+		prune(tx, count, most)
 	} else {
 		if row.Note.Code != 0 {
 			count.Refusals++
-			tx.Put(refusalTable, key(count.Last), nil)
+			refusalTable.Add(tx, count.Last)
 		}
-		pruneSeparately(tx, &count, most)
+		pruneSeparately(tx, count, most)
 		forward(tx, decode(count.Last, row))
 	}
-	tx.Save(Table, key(count.Last), row)
-	tx.Save(countTable, nil, &count)
+	Table.Put(tx, count.Last, row)
+	countTable.Put(tx, fsm.None{}, count)
 	return count.Last
 }
-
-func key(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
 
 // ScanBack calls fn for each audit entry, newest first, until fn returns false. If before is not 0, only entries with a
 // sequence number less than that value are visited.

@@ -1,7 +1,6 @@
 package audit
 
 import (
-	"encoding/binary"
 	"regexp"
 	"slices"
 	"strings"
@@ -33,21 +32,18 @@ func EraseEntry(numbers []uint64) *log.Entry {
 
 // EachWithErasedValues calls fn for the entries that EraseEntry would change, with the aliases of those accounts.
 func EachWithErasedValues(r fsm.Reader, fn func(number uint64, aliases []string)) {
-	r.Scan(Table, nil, nil, func(k, v []byte) bool {
-		var row auditpb.NoteRow
-		fsm.Decode(Table, v, &row)
-		if aliases := removeValues(r, &row); len(aliases) > 0 {
-			fn(binary.BigEndian.Uint64(k), aliases)
+	for number, row := range Table.All(r) {
+		if aliases := removeValues(r, row); len(aliases) > 0 {
+			fn(number, aliases)
 		}
-		return true
-	})
+	}
 }
 
 func erase(tx *fsm.Tx, numbers []uint64) {
 	for _, number := range numbers[:min(len(numbers), MaxErased)] {
-		var row auditpb.NoteRow
-		if fsm.Load(tx, Table, key(number), &row) && len(removeValues(tx, &row)) > 0 {
-			tx.Save(Table, key(number), &row)
+		row, ok := Table.Get(tx, number)
+		if ok && len(removeValues(tx, row)) > 0 {
+			Table.Put(tx, number, row)
 		}
 	}
 }

@@ -1,8 +1,6 @@
 package audit
 
 import (
-	"encoding/binary"
-
 	"muster/fsm"
 	"muster/fsm/audit/auditpb"
 )
@@ -15,13 +13,7 @@ func prune(tx *fsm.Tx, count *auditpb.CountRow, most uint64) {
 	if count.Notes <= most {
 		return
 	}
-	removed := uint64(0)
-	tx.Scan(Table, nil, nil, func(k, _ []byte) bool {
-		tx.Delete(Table, k)
-		removed++
-		return removed < maxPruned && count.Notes-removed > most
-	})
-	count.Notes -= removed
+	count.Notes -= uint64(Table.Range(tx).Limit(int(min(maxPruned, count.Notes-most))).Delete(tx))
 }
 
 // pruneSeparately limits refusals and other entries separately, so that a refusal never deletes another kind of entry.
@@ -29,34 +21,36 @@ func prune(tx *fsm.Tx, count *auditpb.CountRow, most uint64) {
 func pruneSeparately(tx *fsm.Tx, count *auditpb.CountRow, most uint64) {
 	if count.Notes-count.Refusals > most {
 		removed := 0
-		tx.Scan(Table, nil, key(count.PrunedOther), func(k, _ []byte) bool {
-			count.PrunedOther = binary.BigEndian.Uint64(k)
-			if _, refusal := tx.Get(refusalTable, k); !refusal {
-				if retain(tx, k) {
+		for number := range Table.Range(tx).From(count.PrunedOther).Keys() {
+			count.PrunedOther = number
+			if !refusalTable.Has(tx, number) {
+				if retain(tx, number) {
 					count.PrunedOther++
 				} else {
-					remove(tx, k)
+					remove(tx, number)
 				}
 				count.Notes--
 				removed++
 			}
-			return removed < maxPruned && count.Notes-count.Refusals > most
-		})
+			if removed >= maxPruned || count.Notes-count.Refusals <= most {
+				break
+			}
+		}
 	}
 	excess := func() bool { return count.Notes > most && count.Refusals > most/refusalShare }
 	if excess() {
-		removed := 0
-		tx.Scan(refusalTable, nil, key(count.PrunedRefusal), func(k, _ []byte) bool {
-			count.PrunedRefusal = binary.BigEndian.Uint64(k)
-			if retain(tx, k) {
+		for number := range refusalTable.Range(tx).From(count.PrunedRefusal).Limit(maxPruned).Keys() {
+			count.PrunedRefusal = number
+			if retain(tx, number) {
 				count.PrunedRefusal++
 			} else {
-				remove(tx, k)
-				tx.Delete(refusalTable, k)
+				remove(tx, number)
+				refusalTable.Delete(tx, number)
 			}
 			count.Notes, count.Refusals = count.Notes-1, count.Refusals-1
-			removed++
-			return removed < maxPruned && excess()
-		})
+			if !excess() {
+				break
+			}
+		}
 	}
 }

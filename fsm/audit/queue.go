@@ -2,7 +2,6 @@ package audit
 
 import (
 	"cmp"
-	"encoding/binary"
 	"errors"
 	"regexp"
 	"strconv"
@@ -33,9 +32,9 @@ var (
 
 // Tables of the outbound queue.
 var (
-	QueueTable  = fsm.NewTable[[]byte, []byte]("audit.queue", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)).Since(7) // sequence number → auditpb.Queued
-	StatusTable = fsm.NewTable[[]byte, []byte]("audit.queue-status", fsm.Impersonal).Since(7)                         // a single auditpb.QueueRow
-	batchTable  = fsm.NewTable[[]byte, []byte]("audit.batches", fsm.Impersonal).Since(7)                              // node ID → ID of its last batch
+	QueueTable  = fsm.NewTable[uint64, *auditpb.Queued]("audit.queue", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)).Since(7) // by sequence number
+	StatusTable = fsm.NewTable[fsm.None, *auditpb.QueueRow]("audit.queue-status", fsm.Impersonal).Since(7)
+	batchTable  = fsm.NewTable[uint64, string]("audit.batches", fsm.Impersonal).Since(7) // node ID → ID of its last batch
 )
 
 var serverURL = regexp.MustCompile(`^tls://([A-Za-z0-9._-]+|\[[0-9A-Fa-f.]*:[0-9A-Fa-f:.]+\])(?::([0-9]{1,5}))?$`)
@@ -86,8 +85,7 @@ func QueueOf(r fsm.Reader) Queue {
 }
 
 func loadQueue(r fsm.Reader) *auditpb.QueueRow {
-	row := &auditpb.QueueRow{}
-	fsm.Load(r, StatusTable, nil, row)
+	row := StatusTable.Value(r, fsm.None{})
 	row.Server = cmp.Or(Server.Get(r, 0), row.Server)
 	if row.Queued == nil {
 		row.Queued = make([]uint64, auditpb.Queued_LOSS+1)
@@ -97,13 +95,13 @@ func loadQueue(r fsm.Reader) *auditpb.QueueRow {
 
 // EachQueued calls fn for the queued events in order, until it returns false.
 func EachQueued(r fsm.Reader, fn func(number uint64, e *auditpb.Queued) bool) {
-	r.Scan(QueueTable, nil, key(QueueOf(r).Removed+1), func(k, v []byte) bool {
-		e := &auditpb.Queued{}
-		fsm.Decode(QueueTable, v, e)
+	for number, e := range QueueTable.Range(r).From(QueueOf(r).Removed + 1).All() {
 		shown := redact(Event{Operation: e.Operation, Subject: e.Subject, Text: e.Reason})
 		e.Subject, e.Reason = shown.Subject, shown.Text
-		return fn(binary.BigEndian.Uint64(k), e)
-	})
+		if !fn(number, e) {
+			return
+		}
+	}
 }
 
 // ForQueue converts an audit entry to an event of the outbound queue.
@@ -151,11 +149,11 @@ func addBatch(tx *fsm.Tx, body *auditpb.Batch) error {
 	if len(body.Events) > MaxBatch {
 		return errBatchSize.New("")
 	}
-	row, node := loadQueue(tx), key(uint64(body.Node))
-	if last, _ := tx.Get(batchTable, node); row.Server == "" || string(last) == body.Id {
+	row, node := loadQueue(tx), uint64(body.Node)
+	if row.Server == "" || batchTable.Value(tx, node) == body.Id {
 		return nil
 	}
-	tx.Put(batchTable, node, []byte(body.Id))
+	batchTable.Put(tx, node, body.Id)
 	for _, event := range body.Events {
 		if event.Class < 0 || event.Class >= auditpb.Queued_LOSS {
 			return errClass.New("")
@@ -172,9 +170,8 @@ func progress(tx *fsm.Tx, body *auditpb.Progress) error {
 	row := loadQueue(tx)
 	for end := min(body.Through, row.Last, row.Removed+MaxRemoved); row.Removed < end; {
 		row.Removed++
-		var event auditpb.Queued
-		fsm.Load(tx, QueueTable, key(row.Removed), &event)
-		tx.Delete(QueueTable, key(row.Removed))
+		event := QueueTable.Value(tx, row.Removed)
+		QueueTable.Delete(tx, row.Removed)
 		row.Queued[event.Class]--
 	}
 	row.Accepted = max(row.Accepted, min(body.Accepted, row.Lost))
@@ -189,7 +186,7 @@ func enqueue(tx *fsm.Tx, row *auditpb.QueueRow, e *auditpb.Queued) {
 	}
 	row.Last++
 	row.Queued[e.Class]++
-	tx.Save(QueueTable, key(row.Last), e)
+	QueueTable.Put(tx, row.Last, e)
 }
 
 // saveQueue reports new losses to the SIEM, with at most one such event in the queue, and stores the row.
@@ -201,5 +198,5 @@ func saveQueue(tx *fsm.Tx, row *auditpb.QueueRow) {
 	if row.Draining && row.Removed == row.Last {
 		row.Server, row.Draining = "", false
 	}
-	tx.Save(StatusTable, nil, row)
+	StatusTable.Put(tx, fsm.None{}, row)
 }

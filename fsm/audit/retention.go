@@ -1,13 +1,11 @@
 package audit
 
 import (
-	"encoding/binary"
 	"slices"
 	"strings"
 	"time"
 
 	"muster/fsm"
-	"muster/fsm/audit/auditpb"
 	"muster/fsm/config"
 	"muster/log"
 )
@@ -37,9 +35,12 @@ func isRoutine(operation string) bool {
 
 // retain reports whether an entry that audit.max_notes no longer covers stays as a security entry, and then indexes it.
 // A refusal that changed nothing does not stay, because anybody with a role can cause any number of them.
-func retain(tx *fsm.Tx, number []byte) bool {
-	var row auditpb.NoteRow
-	if tx.Version() < log.AuditRetention || !fsm.Load(tx, Table, number, &row) {
+func retain(tx *fsm.Tx, number uint64) bool {
+	if tx.Version() < log.AuditRetention {
+		return false
+	}
+	row, ok := Table.Get(tx, number)
+	if !ok {
 		return false
 	}
 
@@ -51,22 +52,19 @@ func retain(tx *fsm.Tx, number []byte) bool {
 		return false
 	}
 
-	tx.Put(retainedTable, number, binary.BigEndian.AppendUint64(nil, uint64(row.Time)))
+	retainedTable.Put(tx, number, row.Time)
 	return true
 }
 
 // expire deletes some of the retained entries from before a time, in Unix nanoseconds.
 func expire(tx *fsm.Tx, before int64) {
-	removed := 0
-	tx.Scan(retainedTable, nil, nil, func(number, written []byte) bool {
-		if int64(binary.BigEndian.Uint64(written)) >= before {
-			return false
+	for number, written := range retainedTable.Range(tx).Limit(maxPruned).All() {
+		if written >= before {
+			return
 		}
 
 		remove(tx, number)
-		tx.Delete(refusalTable, number)
-		tx.Delete(retainedTable, number)
-		removed++
-		return removed < maxPruned
-	})
+		refusalTable.Delete(tx, number)
+		retainedTable.Delete(tx, number)
+	}
 }

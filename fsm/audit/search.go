@@ -2,14 +2,12 @@ package audit
 
 import (
 	"bytes"
-	"encoding/binary"
 	"slices"
 	"strings"
 	"unicode"
 	"unicode/utf8"
 
 	"muster/fsm"
-	"muster/fsm/audit/auditpb"
 )
 
 // Filter rules out audit entries before they are decoded, which is most of a search's work. The caller still has to
@@ -25,31 +23,33 @@ const (
 	operationField = 1
 )
 
+var encodedRows = Table.As[uint64, []byte]()
+
 // Search is ScanBack that skips most of the entries that the filter rules out.
 func Search(r fsm.Reader, before uint64, filter Filter, fn func(n Event) bool) {
-	var upper []byte
+	rows := encodedRows.Range(r).Backward()
 	if before != 0 {
-		upper = key(before)
+		rows = rows.Before(before)
 	}
 
 	words := bytes.Fields([]byte(strings.ToLower(filter.Search)))
 	var lowered []byte
-	r.ScanBack(Table, nil, upper, func(k, v []byte) bool {
+	for number, v := range rows.All() {
 		operation := operationOf(v)
 		if filter.Operation != nil && !filter.Operation(string(operation)) {
-			return true
+			continue
 		}
 		if len(words) > 0 && isShownAsStored(operation, v) {
 			lowered = lower(lowered, v)
 			if slices.ContainsFunc(words, func(word []byte) bool { return !bytes.Contains(lowered, word) }) {
-				return true
+				continue
 			}
 		}
 
-		var row auditpb.NoteRow
-		fsm.Decode(Table, v, &row)
-		return fn(redact(decode(binary.BigEndian.Uint64(k), &row)))
-	})
+		if !fn(redact(decode(number, Table.Decode(v)))) {
+			return
+		}
+	}
 }
 
 func operationOf(row []byte) []byte { return textField(textField(row, noteField), operationField) }

@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 // AssignNew assigns a home node and a backup node to a new user according to the assignment mode. fsm/user calls it
 // within the entry that creates the user.
 func AssignNew(tx *fsm.Tx, user string) {
-	tx.Save(AssignmentTable, []byte(user), &clusterpb.AssignmentRow{Revision: tx.Index()})
+	AssignmentTable.Put(tx, user, &clusterpb.AssignmentRow{Revision: tx.Index()})
 	addCounts(tx, 0, 1, 0)
 	if Mode(tx) != Manual {
 		assignHome(tx, user, chooseHome(tx))
@@ -25,7 +26,7 @@ func AssignNew(tx *fsm.Tx, user string) {
 func Unassign(tx *fsm.Tx, user string) {
 	if a, ok := assignment(tx, user); ok {
 		updateIndexes(tx, user, a, Assignment{}, false)
-		tx.Delete(AssignmentTable, []byte(user))
+		AssignmentTable.Delete(tx, user)
 	}
 }
 
@@ -34,7 +35,7 @@ func MoveAssignment(tx *fsm.Tx, from, to string) {
 	if a, ok := assignment(tx, from); ok {
 		addCounts(tx, 0, 1, 0) // updateIndexes will decrement the number of unassigned users (node 0), so increment it first
 		updateIndexes(tx, to, Assignment{}, a, true)
-		tx.Save(AssignmentTable, []byte(to), &clusterpb.AssignmentRow{Home: a.Home, Backup: a.Backup, Revision: tx.Index()})
+		AssignmentTable.Put(tx, to, &clusterpb.AssignmentRow{Home: a.Home, Backup: a.Backup, Revision: tx.Index()})
 		Unassign(tx, from)
 	}
 }
@@ -54,7 +55,7 @@ func assignHome(tx *fsm.Tx, user string, home uint32) {
 		return
 	}
 	updateIndexes(tx, user, old, next, true)
-	tx.Save(AssignmentTable, []byte(user), &clusterpb.AssignmentRow{Home: next.Home, Backup: next.Backup, Revision: next.Revision})
+	AssignmentTable.Put(tx, user, &clusterpb.AssignmentRow{Home: next.Home, Backup: next.Backup, Revision: next.Revision})
 }
 
 // updateIndexes updates each node's user count and user list after a user's home or backup node has changed. Pass false
@@ -62,42 +63,32 @@ func assignHome(tx *fsm.Tx, user string, home uint32) {
 func updateIndexes(tx *fsm.Tx, user string, old, next Assignment, stays bool) {
 	addCounts(tx, old.Home, -1, 0)
 	if old.Home != 0 {
-		tx.Delete(usersByNodeTable, usersByNodeKey('h', old.Home, user))
+		usersByNodeTable.Delete(tx, nodeUser{'h', old.Home, user})
 	}
 	if old.Backup != 0 {
 		addCounts(tx, old.Backup, 0, -1)
-		tx.Delete(usersByNodeTable, usersByNodeKey('b', old.Backup, user))
+		usersByNodeTable.Delete(tx, nodeUser{'b', old.Backup, user})
 	}
 	if !stays {
 		return
 	}
 	addCounts(tx, next.Home, 1, 0)
 	if next.Home != 0 {
-		tx.Put(usersByNodeTable, usersByNodeKey('h', next.Home, user), nil)
+		usersByNodeTable.Add(tx, nodeUser{'h', next.Home, user})
 	}
 	if next.Backup != 0 {
 		addCounts(tx, next.Backup, 0, 1)
-		tx.Put(usersByNodeTable, usersByNodeKey('b', next.Backup, user), nil)
+		usersByNodeTable.Add(tx, nodeUser{'b', next.Backup, user})
 	}
 }
 
 // addCounts adjusts a node's two counters: the users who have it as their home node, and those who have it as their
 // backup node. It deletes the counters' row if both become zero.
 func addCounts(tx *fsm.Tx, node uint32, homes, backups int64) {
-	row := count(tx, node)
+	row := countTable.Value(tx, node)
 	row.Homes += uint64(homes)
 	row.Backups += uint64(backups)
-	if row.Homes == 0 && row.Backups == 0 {
-		tx.Delete(countTable, nodeKey(node))
-		return
-	}
-	tx.Save(countTable, nodeKey(node), row)
-}
-
-func count(r fsm.Reader, node uint32) *clusterpb.CountRow {
-	var row clusterpb.CountRow
-	fsm.Load(r, countTable, nodeKey(node), &row)
-	return &row
+	countTable.PutOrDelete(tx, node, row, row.Homes != 0 || row.Backups != 0)
 }
 
 // chooseHome picks a home node for a user, or returns 0 if there is none. It first selects the redundancy group with
@@ -132,7 +123,7 @@ func candidates(g Group, mode string) []uint32 {
 func groupLoad(r fsm.Reader, nodes []uint32) (sum uint64, least uint32, n uint64) {
 	var fewest uint64
 	for _, id := range nodes {
-		homes := count(r, id).Homes
+		homes := countTable.Value(r, id).Homes
 		if least == 0 || homes < fewest {
 			least, fewest = id, homes
 		}
@@ -167,7 +158,7 @@ func backupFor(r fsm.Reader, home, present uint32) uint32 {
 		if other.ID == present {
 			return present
 		}
-		c := count(r, other.ID)
+		c := countTable.Value(r, other.ID)
 		sum := c.Homes + c.Backups
 		if best == 0 || other.Up && !bestUp || other.Up == bestUp && sum < load {
 			best, bestUp, load = other.ID, other.Up, sum
@@ -223,7 +214,7 @@ func putGroup(tx *fsm.Tx, e *log.Entry, body *clusterpb.GroupPut) error {
 			affected = append(affected, left.Nodes...)
 			leaveGroup(tx, n)
 			row.Group = body.Name
-			tx.Save(NodeTable, nodeKey(id), row)
+			NodeTable.Put(tx, id, row)
 		}
 	}
 	saveGroup(tx, Group{Name: body.Name, Nodes: body.Nodes, HA: body.Ha})
@@ -268,26 +259,24 @@ func removeGroup(tx *fsm.Tx, body *clusterpb.GroupRemove) error {
 	if len(g.Nodes) > 0 {
 		return fault.New(fault.Conflict, "group.remove", body.Name, "the group has nodes; put them into another group first")
 	}
-	tx.Delete(GroupTable, []byte(body.Name))
+	GroupTable.Delete(tx, body.Name)
 	return nil
 }
 
 func setMode(tx *fsm.Tx, e *log.Entry) error {
-	var (
-		body clusterpb.Mode
-		row  clusterpb.InfoRow
-	)
+	var body clusterpb.Mode
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if !fsm.Load(tx, InfoTable, nil, &row) {
+	row, ok := InfoTable.Get(tx, fsm.None{})
+	if !ok {
 		return noCluster("assign.mode")
 	}
 	if body.Mode != Balanced && body.Mode != Manual && body.Mode != ActiveStandby {
 		return fault.New(fault.NotAcceptable, "assign.mode", body.Mode, "the modes are balanced, manual and active-standby")
 	}
 	row.Mode = body.Mode
-	tx.Save(InfoTable, nil, &row)
+	InfoTable.Put(tx, fsm.None{}, row)
 	return nil
 }
 
@@ -334,7 +323,7 @@ func rebalance(tx *fsm.Tx, body *clusterpb.Rebalance) error {
 	if moved == 0 {
 		endBalance(tx)
 	}
-	tx.SetResult(nodeKey(uint32(moved)))
+	tx.SetResult(binary.BigEndian.AppendUint32(nil, uint32(moved)))
 	return nil
 }
 
@@ -347,8 +336,8 @@ type Balance struct {
 
 // BalanceRequested returns the active rebalancing request, or false if there is none.
 func BalanceRequested(r fsm.Reader) (Balance, bool) {
-	var row clusterpb.InfoRow
-	if !fsm.Load(r, InfoTable, nil, &row) || row.Balance == nil {
+	row, ok := InfoTable.Get(r, fsm.None{})
+	if !ok || row.Balance == nil {
 		return Balance{}, false
 	}
 	return Balance{time.Unix(0, row.Balance.Since).UTC(), row.Balance.By}, true
@@ -369,14 +358,12 @@ func Unbalanced(r fsm.Reader) int {
 }
 
 func requestBalance(tx *fsm.Tx, e *log.Entry) error {
-	var (
-		body clusterpb.Balance
-		row  clusterpb.InfoRow
-	)
+	var body clusterpb.Balance
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if !fsm.Load(tx, InfoTable, nil, &row) {
+	row, ok := InfoTable.Get(tx, fsm.None{})
+	if !ok {
 		return noCluster("assign.balance")
 	}
 	if body.Stop == (row.Balance == nil) {
@@ -386,16 +373,16 @@ func requestBalance(tx *fsm.Tx, e *log.Entry) error {
 	if !body.Stop {
 		row.Balance = &clusterpb.BalanceRow{Since: tx.Time().UnixNano(), By: e.Actor}
 	}
-	tx.Save(InfoTable, nil, &row)
+	InfoTable.Put(tx, fsm.None{}, row)
 	return nil
 }
 
 // endBalance clears the rebalancing request once no user is left to move.
 func endBalance(tx *fsm.Tx) {
-	var row clusterpb.InfoRow
-	if fsm.Load(tx, InfoTable, nil, &row) && row.Balance != nil {
+	row, ok := InfoTable.Get(tx, fsm.None{})
+	if ok && row.Balance != nil {
 		row.Balance = nil
-		tx.Save(InfoTable, nil, &row)
+		InfoTable.Put(tx, fsm.None{}, row)
 	}
 }
 
@@ -424,7 +411,7 @@ func newPlan(r fsm.Reader, most int) *plan {
 		}
 	}
 	for _, n := range Nodes(r) {
-		p.nodes = append(p.nodes, load{n.ID, int(count(r, n.ID).Homes), eligible[n.ID]})
+		p.nodes = append(p.nodes, load{n.ID, int(countTable.Value(r, n.ID).Homes), eligible[n.ID]})
 	}
 	return p
 }

@@ -18,7 +18,7 @@ package cluster
 
 import (
 	"bytes"
-	"encoding/binary"
+	"cmp"
 	"maps"
 	"slices"
 	"sync/atomic"
@@ -51,19 +51,30 @@ const (
 	DirectListener = "client-tls" // XMPP client listener that uses direct TLS
 )
 
-// Tables of this module. Node ids in keys are four bytes, big-endian.
+// Tables of this module. A uint32 key is a node ID.
 var (
-	InfoTable        = fsm.NewTable[[]byte, []byte]("cluster.info", fsm.Impersonal)                                     // a single row with the cluster's identity and version
-	NodeTable        = fsm.NewTable[[]byte, []byte]("cluster.nodes", fsm.Impersonal)                                    // node ID → the node's addresses and state
-	TokenTable       = fsm.NewTable[[]byte, []byte]("cluster.tokens", fsm.Impersonal)                                   // SHA-256 hash of a join token → expiry time
-	GroupTable       = fsm.NewTable[[]byte, []byte]("cluster.groups", fsm.Impersonal)                                   // group name → redundancy group
-	AssignmentTable  = fsm.NewTable[[]byte, []byte]("cluster.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // bare JID → the user's home node and backup node
-	countTable       = fsm.NewTable[[]byte, []byte]("cluster.counts", fsm.Impersonal)                                   // node ID → user counts; ID 0 counts the unassigned users
-	usersByNodeTable = fsm.NewTable[[]byte, []byte]("cluster.holders", fsm.Naming(fsm.WithAccount, fsm.Internal))       // index of users by node; the key is ('h' for home or 'b' for backup, node ID, JID)
-	SecretTable      = fsm.NewTable[[]byte, []byte]("cluster.secrets", fsm.Impersonal)                                  // secret name → encrypted value
-	StoppedTable     = fsm.NewTable[[]byte, []byte]("cluster.stopped", fsm.Impersonal)                                  // set of services that an administrator stopped, keyed by (node ID, service name)
-	OverrideTable    = fsm.NewTable[[]byte, []byte]("cluster.overrides", fsm.Impersonal)                                // node ID → administrator's override of the node's startup checks
+	InfoTable        = fsm.NewTable[fsm.None, *clusterpb.InfoRow]("cluster.info", fsm.Impersonal)
+	NodeTable        = fsm.NewTable[uint32, *clusterpb.NodeRow]("cluster.nodes", fsm.Impersonal)
+	TokenTable       = fsm.NewTable[[]byte, *clusterpb.TokenRow]("cluster.tokens", fsm.Impersonal) // by SHA-256 hash of the join token
+	GroupTable       = fsm.NewTable[string, *clusterpb.GroupRow]("cluster.groups", fsm.Impersonal)
+	AssignmentTable  = fsm.NewTable[string, *clusterpb.AssignmentRow]("cluster.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // by bare JID
+	countTable       = fsm.NewTable[uint32, *clusterpb.CountRow]("cluster.counts", fsm.Impersonal)                                        // ID 0 counts the unassigned users
+	usersByNodeTable = fsm.NewTable[nodeUser, fsm.None]("cluster.holders", fsm.Naming(fsm.WithAccount, fsm.Internal))
+	SecretTable      = fsm.NewTable[string, []byte]("cluster.secrets", fsm.Impersonal)                   // name → encrypted value
+	StoppedTable     = fsm.NewTable[nodeService, fsm.None]("cluster.stopped", fsm.Impersonal)            // services that an administrator stopped
+	OverrideTable    = fsm.NewTable[uint32, *clusterpb.OverrideRow]("cluster.overrides", fsm.Impersonal) // overrides of the startup checks
 )
+
+type nodeUser struct {
+	Role byte // 'h' for the user's home node, 'b' for the backup node
+	Node uint32
+	User string
+}
+
+type nodeService struct {
+	Node    uint32
+	Service string
+}
 
 // Module returns the state machine module that stores the cluster topology.
 func Module() fsm.Module {
@@ -180,8 +191,8 @@ func Get(r fsm.Reader) (Info, bool) {
 }
 
 func readInfo(r fsm.Reader) *Info {
-	var row clusterpb.InfoRow
-	if !fsm.Load(r, InfoTable, nil, &row) {
+	row, ok := InfoTable.Get(r, fsm.None{})
+	if !ok {
 		return nil
 	}
 	info := &Info{
@@ -206,39 +217,27 @@ type decodedVersion struct {
 // lastVersion saves decoding the row, with its certificate, for nearly every stanza.
 var lastVersion atomic.Pointer[decodedVersion]
 
+var encodedInfo = InfoTable.Bytes()
+
 // Version returns the cluster version, or 0 before the cluster is created.
 func Version(r fsm.Reader) log.ClusterVersion {
-	encoded, _ := r.Get(InfoTable, nil)
+	encoded := encodedInfo.Value(r, nil)
 	if last := lastVersion.Load(); last != nil && bytes.Equal(last.row, encoded) {
 		return last.version
 	}
 
-	var row clusterpb.InfoRow
-	fsm.Decode(InfoTable, encoded, &row)
+	row := InfoTable.Decode(encoded)
 	lastVersion.Store(&decodedVersion{bytes.Clone(encoded), log.ClusterVersion(row.Version)})
 	return log.ClusterVersion(row.Version)
 }
 
 // Mode returns the user assignment mode.
-func Mode(r fsm.Reader) string {
-	var row clusterpb.InfoRow
-	if fsm.Load(r, InfoTable, nil, &row) && row.Mode != "" {
-		return row.Mode
-	}
-	return Balanced
-}
+func Mode(r fsm.Reader) string { return cmp.Or(InfoTable.Value(r, fsm.None{}).Mode, Balanced) }
 
 // Nodes returns all cluster members, sorted by ID. The caller must not modify their Addrs or Failover.
 func Nodes(r fsm.Reader) []Node { return slices.Clone(keptNodes.Get(r)) }
 
-func readNodes(r fsm.Reader) []Node {
-	var out []Node
-	r.Scan(NodeTable, nil, nil, func(k, v []byte) bool {
-		out = append(out, decodeNode(k, v))
-		return true
-	})
-	return out
-}
+func readNodes(r fsm.Reader) []Node { return NodeTable.Range(r).Map(decodeNode) }
 
 // NodeByID returns the cluster member with the given ID.
 func NodeByID(r fsm.Reader, id uint32) (Node, bool) {
@@ -251,11 +250,11 @@ func NodeByID(r fsm.Reader, id uint32) (Node, bool) {
 		return Node{}, false
 	}
 
-	b, ok := r.Get(NodeTable, nodeKey(id))
+	row, ok := NodeTable.Get(r, id)
 	if !ok {
 		return Node{}, false
 	}
-	return decodeNode(nodeKey(id), b), true
+	return decodeNode(id, row), true
 }
 
 // NodeByName returns the cluster member with the given name.
@@ -277,22 +276,15 @@ func Groups(r fsm.Reader) []Group {
 	return groups
 }
 
-func readGroups(r fsm.Reader) []Group {
-	var out []Group
-	r.Scan(GroupTable, nil, nil, func(k, v []byte) bool {
-		out = append(out, decodeGroup(k, v))
-		return true
-	})
-	return out
-}
+func readGroups(r fsm.Reader) []Group { return GroupTable.Range(r).Map(decodeGroup) }
 
 // GroupByName returns one redundancy group.
 func GroupByName(r fsm.Reader, name string) (Group, bool) {
-	b, ok := r.Get(GroupTable, []byte(name))
+	row, ok := GroupTable.Get(r, name)
 	if !ok {
 		return Group{}, false
 	}
-	return decodeGroup([]byte(name), b), true
+	return decodeGroup(name, row), true
 }
 
 // AssignmentOf returns a user's assignment, or false if the user is unknown or has no home node.
@@ -353,35 +345,32 @@ func readCounts(r fsm.Reader) map[uint32]int {
 	for _, n := range Nodes(r) {
 		out[n.ID] = 0
 	}
-	for k, row := range fsm.Rows[clusterpb.CountRow](r, countTable, nil) {
-		out[binary.BigEndian.Uint32(k)] = int(row.Homes)
+	for id, row := range countTable.All(r) {
+		out[id] = int(row.Homes)
 	}
 	return out
 }
 
 // HomeOf calls fn for each user with the given home node, in JID order, until fn returns false.
-func HomeOf(r fsm.Reader, node uint32, fn func(user string) bool) {
-	prefix := usersByNodeKey('h', node, "")
-	r.Scan(usersByNodeTable, prefix, nil, func(k, _ []byte) bool { return fn(string(k[len(prefix):])) })
-}
+func HomeOf(r fsm.Reader, node uint32, fn func(user string) bool) { usersOf(r, 'h', node, fn) }
 
 // BackupOf calls fn for each user with the given backup node, in JID order, until fn returns false.
-func BackupOf(r fsm.Reader, node uint32, fn func(user string) bool) {
-	prefix := usersByNodeKey('b', node, "")
-	r.Scan(usersByNodeTable, prefix, nil, func(k, _ []byte) bool { return fn(string(k[len(prefix):])) })
+func BackupOf(r fsm.Reader, node uint32, fn func(user string) bool) { usersOf(r, 'b', node, fn) }
+
+func usersOf(r fsm.Reader, role byte, node uint32, fn func(user string) bool) {
+	for key := range usersByNodeTable.Range(r).Under(role).Under(node).Keys() {
+		if !fn(key.User) {
+			return
+		}
+	}
 }
 
 // Secret returns the named secret in its encrypted form. This package never decrypts secrets.
-func Secret(r fsm.Reader, name string) ([]byte, bool) { return r.Get(SecretTable, []byte(name)) }
+func Secret(r fsm.Reader, name string) ([]byte, bool) { return SecretTable.Get(r, name) }
 
 // StoppedServices returns the sorted names of the services that an operator stopped on the given node.
 func StoppedServices(r fsm.Reader, node uint32) []string {
-	var out []string
-	r.Scan(StoppedTable, nodeKey(node), nil, func(k, _ []byte) bool {
-		out = append(out, string(k[4:]))
-		return true
-	})
-	return out
+	return StoppedTable.Range(r).Under(node).Map(func(key nodeService, _ fsm.None) string { return key.Service })
 }
 
 // GateOverrideInfo describes an administrator's override that lets a node start its services even though its startup
@@ -394,8 +383,8 @@ type GateOverrideInfo struct {
 // Override returns the latest permission that an administrator gave a node to start despite failed startup checks. The
 // permission may have expired.
 func Override(r fsm.Reader, node uint32) (GateOverrideInfo, bool) {
-	var row clusterpb.OverrideRow
-	if !fsm.Load(r, OverrideTable, nodeKey(node), &row) {
+	row, ok := OverrideTable.Get(r, node)
+	if !ok {
 		return GateOverrideInfo{}, false
 	}
 	return GateOverrideInfo{Until: time.Unix(0, row.Until).UTC(), Reason: row.Reason}, true
@@ -408,15 +397,14 @@ func DecodeNode(c fsm.Change) (id uint32, before, after *Node, ok bool) {
 	if c.Table != NodeTable {
 		return 0, nil, nil, false
 	}
-	if c.Before != nil {
-		n := decodeNode(c.Key, c.Before)
-		before = &n
+	id = NodeTable.KeyOf(c)
+	if row, ok := NodeTable.Before(c); ok {
+		before = new(decodeNode(id, row))
 	}
-	if c.After != nil {
-		n := decodeNode(c.Key, c.After)
-		after = &n
+	if row, ok := NodeTable.After(c); ok {
+		after = new(decodeNode(id, row))
 	}
-	return binary.BigEndian.Uint32(c.Key), before, after, true
+	return id, before, after, true
 }
 
 // DecodeAssignment decodes a row change in AssignmentTable. It returns the user's JID and the old and new assignment of
@@ -426,48 +414,33 @@ func DecodeAssignment(c fsm.Change) (user string, before, after *Assignment, ok 
 	if c.Table != AssignmentTable {
 		return "", nil, nil, false
 	}
-	if c.Before != nil {
-		a := decodeAssignment(string(c.Key), c.Before)
-		before = &a
+	user = AssignmentTable.KeyOf(c)
+	if row, ok := AssignmentTable.Before(c); ok {
+		before = new(decodeAssignment(user, row))
 	}
-	if c.After != nil {
-		a := decodeAssignment(string(c.Key), c.After)
-		after = &a
+	if row, ok := AssignmentTable.After(c); ok {
+		after = new(decodeAssignment(user, row))
 	}
-	return string(c.Key), before, after, true
-}
-
-func nodeKey(id uint32) []byte { return binary.BigEndian.AppendUint32(nil, id) }
-
-func usersByNodeKey(role byte, node uint32, user string) []byte {
-	return append(append([]byte{role}, nodeKey(node)...), user...)
+	return user, before, after, true
 }
 
 func assignment(r fsm.Reader, user string) (Assignment, bool) {
-	b, ok := r.Get(AssignmentTable, []byte(user))
+	row, ok := AssignmentTable.Get(r, user)
 	if !ok {
 		return Assignment{}, false
 	}
-	return decodeAssignment(user, b), true
+	return decodeAssignment(user, row), true
 }
 
-func decodeAssignment(user string, b []byte) Assignment {
-	var row clusterpb.AssignmentRow
-	fsm.Decode(AssignmentTable, b, &row)
+func decodeAssignment(user string, row *clusterpb.AssignmentRow) Assignment {
 	return Assignment{row.Home, row.Backup, row.Revision, Slot(user)}
 }
 
-func decodeGroup(k, v []byte) Group {
-	var row clusterpb.GroupRow
-	fsm.Decode(GroupTable, v, &row)
-	return Group{Name: string(k), Nodes: row.Nodes, HA: row.Ha}
-}
+func decodeGroup(name string, row *clusterpb.GroupRow) Group { return Group{name, row.Nodes, row.Ha} }
 
-func decodeNode(k, v []byte) Node {
-	var row clusterpb.NodeRow
-	fsm.Decode(NodeTable, v, &row)
+func decodeNode(id uint32, row *clusterpb.NodeRow) Node {
 	n := Node{
-		ID: binary.BigEndian.Uint32(k), Name: row.Name, ClusterAddr: row.ClusterAddr, Addrs: map[string]string{},
+		ID: id, Name: row.Name, ClusterAddr: row.ClusterAddr, Addrs: map[string]string{},
 		Group: row.Group, Up: row.Up, Incarnation: row.Incarnation, Revision: row.Revision, Software: row.Software,
 		NewestVersion: log.ClusterVersion(row.NewestVersion),
 		Joined:        time.Unix(0, row.Joined).UTC(), Since: time.Unix(0, row.Since).UTC(), Failover: decodeFailover(row.Failover),

@@ -63,5 +63,5 @@ func raisePlacementEpoch(tx *fsm.Tx, publisher uint32) {
 	}
 	row, _ := loadNode(tx, "node.remove", publisher)
 	row.Revision = tx.Index()
-	tx.Save(NodeTable, nodeKey(publisher), row)
+	NodeTable.Put(tx, publisher, row)
 }

@@ -1,7 +1,6 @@
 package cluster
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
@@ -21,7 +20,7 @@ const MaxHistory = 32
 // maxDetail is the maximum length of Failover.Detail in bytes.
 const maxDetail = 512
 
-var historyTable = fsm.NewTable[[]byte, []byte]("cluster.history", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // failover history: sequence number → Transition
+var historyTable = fsm.NewTable[uint64, *clusterpb.TransitionRow]("cluster.history", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // by sequence number
 
 // Cause is the reason for a failover or fallback.
 type Cause uint8
@@ -119,26 +118,18 @@ type Transition struct {
 // History returns the latest failover and fallback events, oldest first. At most MaxHistory events are kept.
 func History(r fsm.Reader) []Transition { return slices.Clone(keptHistory.Get(r)) }
 
-func readHistory(r fsm.Reader) []Transition {
-	var out []Transition
-	r.Scan(historyTable, nil, nil, func(_, v []byte) bool {
-		out = append(out, decodeTransition(v))
-		return true
-	})
-	return out
-}
+func readHistory(r fsm.Reader) []Transition { return historyTable.Range(r).Map(decodeTransition) }
 
 // DecodeTransition returns the transition that a change adds to the history; ok is false for any other change.
 func DecodeTransition(c fsm.Change) (t Transition, ok bool) {
 	if c.Table != historyTable || c.After == nil {
 		return Transition{}, false
 	}
-	return decodeTransition(c.After), true
+	row, _ := historyTable.After(c)
+	return decodeTransition(0, row), true
 }
 
-func decodeTransition(v []byte) Transition {
-	var row clusterpb.TransitionRow
-	fsm.Decode(historyTable, v, &row)
+func decodeTransition(_ uint64, row *clusterpb.TransitionRow) Transition {
 	return Transition{At: time.Unix(0, row.At).UTC(), Node: row.Node, Name: row.Name, Event: Event(row.Event),
 		Cause: Cause(row.Cause), By: row.By, Detail: row.Detail}
 }
@@ -172,16 +163,16 @@ func decodeFailover(row *clusterpb.FailoverRow) *Failover {
 
 // record appends a transition to the history and deletes the oldest beyond MaxHistory.
 func record(tx *fsm.Tx, id uint32, name string, event Event, cause Cause, by, detail string) {
-	old := keys(tx, historyTable, nil)
+	old := slices.Collect(historyTable.Keys(tx))
 	number := uint64(1)
 	if n := len(old); n > 0 {
-		number = binary.BigEndian.Uint64(old[n-1]) + 1
+		number = old[n-1] + 1
 	}
 	for len(old) >= MaxHistory {
-		tx.Delete(historyTable, old[0])
+		historyTable.Delete(tx, old[0])
 		old = old[1:]
 	}
-	tx.Save(historyTable, binary.BigEndian.AppendUint64(nil, number), &clusterpb.TransitionRow{
+	historyTable.Put(tx, number, &clusterpb.TransitionRow{
 		At: tx.Time().UnixNano(), Node: id, Name: name, Event: uint32(event), Cause: uint32(cause), By: by, Detail: detail})
 }
 
@@ -197,7 +188,7 @@ func beginFailover(tx *fsm.Tx, id uint32, row *clusterpb.NodeRow, cause Cause, b
 // failover history.
 func endFailover(tx *fsm.Tx, id uint32, row *clusterpb.NodeRow, cause Cause, by string) {
 	row.Failover, row.Revision = nil, tx.Index()
-	tx.Save(NodeTable, nodeKey(id), row)
+	NodeTable.Put(tx, id, row)
 	record(tx, id, row.Name, Returned, cause, by, "")
 }
 
@@ -230,7 +221,7 @@ func reconcileFailover(tx *fsm.Tx, n Node, by string) {
 	switch {
 	case n.Failover == nil && !n.Up && n.Incarnation > 0 && len(backups) > 0: // the node went down before high availability was enabled, so fail its users over now
 		beginFailover(tx, n.ID, row, PeerDown, by, "")
-		tx.Save(NodeTable, nodeKey(n.ID), row)
+		NodeTable.Put(tx, n.ID, row)
 		return
 	case n.Failover == nil:
 		return
@@ -255,7 +246,7 @@ func reconcileFailover(tx *fsm.Tx, n Node, by string) {
 		endFailover(tx, n.ID, row, BackupDown, by)
 	case !slices.Equal(back, n.Failover.Back):
 		row.Failover.Back, row.Revision = back, tx.Index()
-		tx.Save(NodeTable, nodeKey(n.ID), row)
+		NodeTable.Put(tx, n.ID, row)
 	}
 }
 
@@ -277,7 +268,7 @@ func failOver(tx *fsm.Tx, e *log.Entry, body *clusterpb.Failover) error {
 	}
 	if f := row.Failover; f != nil && f.Fallback == 0 { // the node has already failed over automatically; only relabel that failover as manual
 		f.Cause, f.By, f.Detail = uint32(OnRequest), e.Actor, body.Detail
-		tx.Save(NodeTable, nodeKey(n.ID), row)
+		NodeTable.Put(tx, n.ID, row)
 		record(tx, n.ID, n.Name, FailedOver, OnRequest, e.Actor, body.Detail)
 		return nil
 	}
@@ -287,7 +278,7 @@ func failOver(tx *fsm.Tx, e *log.Entry, body *clusterpb.Failover) error {
 	}
 	beginFailover(tx, n.ID, row, cause, e.Actor, body.Detail)
 	row.Failover.Back = back
-	tx.Save(NodeTable, nodeKey(n.ID), row)
+	NodeTable.Put(tx, n.ID, row)
 	return nil
 }
 
@@ -356,6 +347,6 @@ func fallBack(tx *fsm.Tx, e *log.Entry, body *clusterpb.Fallback) error {
 	if body.Away < f.Away {
 		f.Away, row.Revision = body.Away, tx.Index()
 	}
-	tx.Save(NodeTable, nodeKey(body.Node), row)
+	NodeTable.Put(tx, body.Node, row)
 	return nil
 }

@@ -27,11 +27,10 @@ func HistoryID(r fsm.Reader) string {
 
 // RecoveryID returns the ID of the latest recovery that the control log went through; "" if there was none.
 func RecoveryID(r fsm.Reader) string {
-	id, earlier := Secret(r, recoveryVariable)
-	if !earlier {
-		id, _ = r.Get(variableTable, []byte(recoveryVariable))
+	if id, earlier := Secret(r, recoveryVariable); earlier {
+		return string(id)
 	}
-	return string(id)
+	return variableTable.Value(r, recoveryVariable)
 }
 
 // RecoveryEntry returns the first entry after a recovery, which changes the HistoryID. The ID must be random.
@@ -41,6 +40,6 @@ func RecoveryEntry(id string) *log.Entry { return SecretEntry(recoveryVariable, 
 // moveRecoveryID takes the ID out of SecretTable, where earlier cluster versions store it.
 func moveRecoveryID(tx *fsm.Tx, _, to log.ClusterVersion) {
 	if id, earlier := Secret(tx, recoveryVariable); earlier && to >= log.Variables {
-		putVariable(tx, recoveryVariable, id)
+		putVariable(tx, recoveryVariable, string(id))
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"crypto/sha256"
 	"encoding/binary"
 	"regexp"
+	"slices"
 	"strconv"
 	"time"
 
@@ -28,9 +29,8 @@ func initCluster(tx *fsm.Tx, body *clusterpb.Init) error {
 	if err := checkFirstMember(log.ClusterVersion(body.Version), body.Node); err != nil {
 		return err
 	}
-	var row clusterpb.InfoRow
 	former := Nodes(tx)
-	restored := fsm.Load(tx, InfoTable, nil, &row)
+	row, restored := InfoTable.Get(tx, fsm.None{})
 	if !restored {
 		config.RecordOrigin(tx, log.ClusterVersion(body.Version))
 	}
@@ -38,7 +38,7 @@ func initCluster(tx *fsm.Tx, body *clusterpb.Init) error {
 	row.Created, row.Balance = tx.Time().UnixNano(), nil
 	row.LastNode++
 	row.Publisher = row.LastNode
-	putVersion(tx, &row, body.Version) // the modules see which releases the backup's nodes ran
+	putVersion(tx, row, body.Version) // the modules see which releases the backup's nodes ran
 	if restored {
 		deleteAllNodes(tx)
 	}
@@ -46,7 +46,7 @@ func initCluster(tx *fsm.Tx, body *clusterpb.Init) error {
 	tx.ForgetJumps() // a restore has its own grace period
 	addMember(tx, row.LastNode, body.Node)
 	assignAllUsers(tx) // no call to reconcileFailovers is needed: no node has started yet, so there are no failovers
-	tx.SetResult(nodeKey(row.LastNode))
+	tx.SetResult(binary.BigEndian.AppendUint32(nil, row.LastNode))
 	return nil
 }
 
@@ -58,7 +58,7 @@ func putVersion(tx *fsm.Tx, row *clusterpb.InfoRow, version uint32) {
 	}
 	from := log.ClusterVersion(row.Version)
 	row.Version = version
-	tx.Save(InfoTable, nil, row)
+	InfoTable.Put(tx, fsm.None{}, row)
 	tx.SetVersion(log.ClusterVersion(version))
 	for _, m := range tx.Modules() {
 		if m.Upgraded != nil {
@@ -116,12 +116,10 @@ func checkAddrs(op, subject string, addrs []*clusterpb.Addr) error {
 // about them. Afterwards no user has a home node.
 func deleteAllNodes(tx *fsm.Tx) {
 	for _, t := range []fsm.AnyTable{NodeTable, GroupTable, TokenTable, StoppedTable, OverrideTable, SecretTable, usersByNodeTable, countTable, historyTable} {
-		for _, k := range keys(tx, t, nil) {
-			tx.Delete(t, k)
-		}
+		t.Bytes().DeleteAll(tx)
 	}
-	for _, k := range keys(tx, AssignmentTable, nil) {
-		tx.Save(AssignmentTable, k, &clusterpb.AssignmentRow{Revision: tx.Index()})
+	for user := range AssignmentTable.Keys(tx) {
+		AssignmentTable.Put(tx, user, &clusterpb.AssignmentRow{Revision: tx.Index()})
 		addCounts(tx, 0, 1, 0)
 	}
 }
@@ -129,18 +127,9 @@ func deleteAllNodes(tx *fsm.Tx) {
 // assignAllUsers gives every user a home node after a backup is restored. It does so even if administrators normally
 // assign users manually, because the restored cluster has only one node to choose from.
 func assignAllUsers(tx *fsm.Tx) {
-	for _, k := range keys(tx, AssignmentTable, nil) {
-		assignHome(tx, string(k), chooseHome(tx))
+	for _, user := range slices.Collect(AssignmentTable.Keys(tx)) {
+		assignHome(tx, user, chooseHome(tx))
 	}
-}
-
-func keys(r fsm.Reader, t fsm.AnyTable, prefix []byte) [][]byte {
-	var out [][]byte
-	r.Scan(t, prefix, nil, func(k, _ []byte) bool {
-		out = append(out, append([]byte(nil), k...))
-		return true
-	})
-	return out
 }
 
 // addMember stores a new node and puts it into a redundancy group. It prefers the first group with a single node, then
@@ -153,12 +142,12 @@ func addMember(tx *fsm.Tx, id uint32, m *clusterpb.Member) {
 		Software: m.Software, NewestVersion: m.NewestVersion, Joined: now, Since: now, Site: m.Site, Witness: m.Witness,
 	}
 	if m.Witness { // store no listener addresses for a witness, so that no client is directed to it
-		tx.Save(NodeTable, nodeKey(id), row)
+		NodeTable.Put(tx, id, row)
 		return
 	}
 	g := groupForNewNode(tx)
 	row.Addrs, row.Group = m.Addrs, g.Name
-	tx.Save(NodeTable, nodeKey(id), row)
+	NodeTable.Put(tx, id, row)
 	g.Nodes = append(g.Nodes, id)
 	saveGroup(tx, g)
 	for _, member := range g.Nodes {
@@ -180,25 +169,23 @@ func groupForNewNode(tx *fsm.Tx) Group {
 	}
 	for i := 1; ; i++ {
 		name := "group-" + strconv.Itoa(i)
-		if _, taken := tx.Get(GroupTable, []byte(name)); !taken {
+		if !GroupTable.Has(tx, name) {
 			return Group{Name: name, HA: true}
 		}
 	}
 }
 
 func saveGroup(tx *fsm.Tx, g Group) {
-	tx.Save(GroupTable, []byte(g.Name), &clusterpb.GroupRow{Nodes: g.Nodes, Ha: g.HA})
+	GroupTable.Put(tx, g.Name, &clusterpb.GroupRow{Nodes: g.Nodes, Ha: g.HA})
 }
 
 func setVersion(tx *fsm.Tx, e *log.Entry) error {
-	var (
-		body clusterpb.VersionSet
-		row  clusterpb.InfoRow
-	)
+	var body clusterpb.VersionSet
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if !fsm.Load(tx, InfoTable, nil, &row) {
+	row, ok := InfoTable.Get(tx, fsm.None{})
+	if !ok {
 		return noCluster("cluster.version")
 	}
 	if body.Version <= row.Version {
@@ -209,7 +196,7 @@ func setVersion(tx *fsm.Tx, e *log.Entry) error {
 			return fault.New(fault.NotAcceptable, "cluster.version", n.Name, "this node cannot run that version; upgrade it first")
 		}
 	}
-	putVersion(tx, &row, body.Version)
+	putVersion(tx, row, body.Version)
 	return nil
 }
 
@@ -226,11 +213,9 @@ func addToken(tx *fsm.Tx, body *clusterpb.Token) error {
 		return fault.New(fault.BadRequest, "node.token", "", "a token needs a SHA-256 hash and an expiry to come")
 	}
 	count := 0
-	for _, k := range keys(tx, TokenTable, nil) {
-		var row clusterpb.TokenRow
-		fsm.Load(tx, TokenTable, k, &row)
+	for hash, row := range TokenTable.All(tx) {
 		if row.Expires <= tx.Time().UnixNano() {
-			tx.Delete(TokenTable, k)
+			TokenTable.Delete(tx, hash)
 		} else {
 			count++
 		}
@@ -238,16 +223,12 @@ func addToken(tx *fsm.Tx, body *clusterpb.Token) error {
 	if count >= MaxTokens {
 		return fault.New(fault.TooLarge, "node.token", "", "too many join tokens are valid; wait until some expire")
 	}
-	tx.Save(TokenTable, body.Hash, &clusterpb.TokenRow{Expires: body.Expires})
+	TokenTable.Put(tx, body.Hash, &clusterpb.TokenRow{Expires: body.Expires})
 	return nil
 }
 
 func joinNode(tx *fsm.Tx, e *log.Entry) error {
-	var (
-		body  clusterpb.Join
-		row   clusterpb.InfoRow
-		token clusterpb.TokenRow
-	)
+	var body clusterpb.Join
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
@@ -258,10 +239,12 @@ func joinNode(tx *fsm.Tx, e *log.Entry) error {
 		return err
 	}
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "node.join", body.Node.Name, text) }
+	row, initialized := InfoTable.Get(tx, fsm.None{})
+	token, known := TokenTable.Get(tx, body.TokenHash)
 	switch {
-	case !fsm.Load(tx, InfoTable, nil, &row):
+	case !initialized:
 		return noCluster("node.join")
-	case !fsm.Load(tx, TokenTable, body.TokenHash, &token):
+	case !known:
 		return refuse(fault.Unauthorized, "the join token is unknown or used up; make a new one with `muster node token`")
 	case token.Expires <= tx.Time().UnixNano():
 		return refuse(fault.Unauthorized, "the join token has expired; make a new one with `muster node token`")
@@ -280,12 +263,12 @@ func joinNode(tx *fsm.Tx, e *log.Entry) error {
 	case !body.Node.Witness && serving >= MaxNodes:
 		return refuse(fault.TooLarge, "the cluster has all the nodes that it may have")
 	}
-	tx.Delete(TokenTable, body.TokenHash)
+	TokenTable.Delete(tx, body.TokenHash)
 	row.LastNode++
-	tx.Save(InfoTable, nil, &row)
+	InfoTable.Put(tx, fsm.None{}, row)
 	addMember(tx, row.LastNode, body.Node)
 	reconcileFailovers(tx, e.Actor)
-	tx.SetResult(nodeKey(row.LastNode))
+	tx.SetResult(binary.BigEndian.AppendUint32(nil, row.LastNode))
 	return nil
 }
 
@@ -303,11 +286,9 @@ func removeNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Remove) error {
 	}
 	retire(tx, n.ID, e.Actor)
 	rememberNames(tx, tx.Version(), n)
-	tx.Delete(NodeTable, nodeKey(n.ID))
-	tx.Delete(OverrideTable, nodeKey(n.ID))
-	for _, k := range keys(tx, StoppedTable, nodeKey(n.ID)) {
-		tx.Delete(StoppedTable, k)
-	}
+	NodeTable.Delete(tx, n.ID)
+	OverrideTable.Delete(tx, n.ID)
+	StoppedTable.Range(tx).Under(n.ID).Delete(tx)
 	leaveGroup(tx, n)
 	evict(tx, n.ID)
 	raisePlacementEpoch(tx, info.Publisher)
@@ -320,7 +301,7 @@ func removeNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Remove) error {
 func retire(tx *fsm.Tx, id uint32, by string) {
 	row, _ := loadNode(tx, "node.remove", id)
 	row.Up, row.Failover, row.Incarnation = false, nil, 0 // make the node look as if it never started, so that reconcileFailovers begins no failover for it
-	tx.Save(NodeTable, nodeKey(id), row)
+	NodeTable.Put(tx, id, row)
 	reconcileFailovers(tx, by)
 }
 
@@ -343,11 +324,11 @@ func without(ids []uint32, id uint32) []uint32 {
 
 // loadNode loads a node's row for an update.
 func loadNode(tx *fsm.Tx, op string, id uint32) (*clusterpb.NodeRow, error) {
-	var row clusterpb.NodeRow
-	if !fsm.Load(tx, NodeTable, nodeKey(id), &row) {
+	row, ok := NodeTable.Get(tx, id)
+	if !ok {
 		return nil, noNode(op, id)
 	}
-	return &row, nil
+	return row, nil
 }
 
 func startNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Start) error {
@@ -370,7 +351,7 @@ func startNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Start) error {
 	row.Incarnation = max(tx.Index(), row.Incarnation+1)
 	row.Up, row.Revision = true, tx.Index()
 	row.Software, row.NewestVersion = body.Software, body.NewestVersion
-	tx.Save(NodeTable, nodeKey(body.Node), row)
+	NodeTable.Put(tx, body.Node, row)
 	reconcileFailovers(tx, e.Actor)
 	if n, _ := NodeByID(tx, body.Node); n.Failover != nil && !wasUp {
 		record(tx, n.ID, n.Name, StartedAgain, n.Failover.Cause, e.Actor, "")
@@ -396,7 +377,7 @@ func downNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Down) error {
 	}
 	row.Up, row.Revision, row.Since = false, tx.Index(), tx.Time().UnixNano()
 	failOverDownNode(tx, body.Node, row, cause, e.Actor)
-	tx.Save(NodeTable, nodeKey(body.Node), row)
+	NodeTable.Put(tx, body.Node, row)
 	reconcileFailovers(tx, e.Actor)
 	return nil
 }
@@ -418,26 +399,24 @@ func updateNode(tx *fsm.Tx, body *clusterpb.Update) error {
 	if !row.Witness {
 		row.Addrs = body.Addrs
 	}
-	tx.Save(NodeTable, nodeKey(body.Node), row)
+	NodeTable.Put(tx, body.Node, row)
 	return nil
 }
 
 func movePublisher(tx *fsm.Tx, e *log.Entry) error {
-	var (
-		body clusterpb.Publisher
-		row  clusterpb.InfoRow
-	)
+	var body clusterpb.Publisher
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if !fsm.Load(tx, InfoTable, nil, &row) {
+	row, ok := InfoTable.Get(tx, fsm.None{})
+	if !ok {
 		return noCluster("publisher.move")
 	}
 	if _, err := loadServing(tx, "publisher.move", body.Node, "be the publisher"); err != nil {
 		return err
 	}
 	row.Publisher = body.Node
-	tx.Save(InfoTable, nil, &row)
+	InfoTable.Put(tx, fsm.None{}, row)
 	return nil
 }
 
@@ -452,9 +431,9 @@ func setOverride(tx *fsm.Tx, body *clusterpb.Override) error {
 		return fault.New(fault.NotAcceptable, "gate.override", "", "the reason is too long")
 	}
 	if time.Unix(0, body.Until).After(tx.Time()) {
-		tx.Save(OverrideTable, nodeKey(body.Node), &clusterpb.OverrideRow{Until: body.Until, Reason: body.Reason})
+		OverrideTable.Put(tx, body.Node, &clusterpb.OverrideRow{Until: body.Until, Reason: body.Reason})
 	} else {
-		tx.Delete(OverrideTable, nodeKey(body.Node))
+		OverrideTable.Delete(tx, body.Node)
 	}
 	return nil
 }
@@ -466,15 +445,15 @@ func setService(tx *fsm.Tx, body *clusterpb.Service) error {
 	if !serviceName.MatchString(body.Service) {
 		return fault.New(fault.BadRequest, "service.set", body.Service, "malformed service name")
 	}
-	key := append(nodeKey(body.Node), body.Service...)
+	key := nodeService{body.Node, body.Service}
 	if !body.Stopped {
-		tx.Delete(StoppedTable, key)
+		StoppedTable.Delete(tx, key)
 		return nil
 	}
-	if len(keys(tx, StoppedTable, nodeKey(body.Node))) >= maxStopped {
+	if StoppedTable.Range(tx).Under(body.Node).Count() >= maxStopped {
 		return fault.New(fault.TooLarge, "service.set", body.Service, "too many services are stopped on this node")
 	}
-	tx.Put(StoppedTable, key, nil)
+	StoppedTable.Add(tx, key)
 	return nil
 }
 
@@ -483,17 +462,17 @@ func putSecret(tx *fsm.Tx, body *clusterpb.Secret) error {
 		return fault.New(fault.BadRequest, "secret.put", body.Name, "malformed name of a secret")
 	}
 	if body.Name == recoveryVariable && tx.Version() >= log.Variables {
-		putVariable(tx, body.Name, body.Sealed)
+		putVariable(tx, body.Name, string(body.Sealed))
 		return nil
 	}
 	if len(body.Sealed) == 0 {
-		tx.Delete(SecretTable, []byte(body.Name))
+		SecretTable.Delete(tx, body.Name)
 		return nil
 	}
-	_, have := Secret(tx, body.Name)
-	if len(body.Sealed) > MaxSecret || !have && len(keys(tx, SecretTable, nil)) >= MaxSecrets {
+	full := !SecretTable.Has(tx, body.Name) && SecretTable.Range(tx).Count() >= MaxSecrets
+	if full || len(body.Sealed) > MaxSecret {
 		return fault.New(fault.TooLarge, "secret.put", body.Name, "the secret is too large, or there are too many")
 	}
-	tx.Put(SecretTable, []byte(body.Name), body.Sealed)
+	SecretTable.Put(tx, body.Name, body.Sealed)
 	return nil
 }

@@ -94,7 +94,7 @@ func setSite(tx *fsm.Tx, e *log.Entry, body *clusterpb.Site) error {
 		return err
 	}
 	row.Site = body.Site
-	tx.Save(NodeTable, nodeKey(body.Node), row)
+	NodeTable.Put(tx, body.Node, row)
 	if !row.Witness {
 		spreadBackups(tx)
 		reconcileFailovers(tx, e.Actor)
@@ -175,6 +175,6 @@ func saveMembers(tx *fsm.Tx, g Group) {
 	for _, id := range g.Nodes {
 		row, _ := loadNode(tx, "group.put", id)
 		row.Group = g.Name
-		tx.Save(NodeTable, nodeKey(id), row)
+		NodeTable.Put(tx, id, row)
 	}
 }

@@ -55,8 +55,8 @@ func confirmTime(tx *fsm.Tx, _ *log.Entry) error {
 // redate keeps a node's start or failure from lying in the future, which would postpone failover and fallback.
 func redate(tx *fsm.Tx, now time.Time) (bool, error) {
 	limit := now.UnixNano()
-	fsm.UpdateRows(tx, InfoTable, func(row *clusterpb.InfoRow) bool { return fsm.Lower(limit, &row.Created, &row.Upgraded) })
-	fsm.UpdateRows(tx, NodeTable, func(row *clusterpb.NodeRow) bool {
+	InfoTable.Range(tx).Update(tx, func(row *clusterpb.InfoRow) bool { return fsm.Lower(limit, &row.Created, &row.Upgraded) })
+	NodeTable.Range(tx).Update(tx, func(row *clusterpb.NodeRow) bool {
 		if f := row.Failover; f != nil {
 			return fsm.Lower(limit, &row.Since, &f.Since, &f.FallbackSince)
 		}

@@ -17,7 +17,7 @@ const (
 	maxVariables = 256
 )
 
-var variableTable = fsm.NewTable[[]byte, []byte]("cluster.variables", fsm.Impersonal).Since(log.Variables) // name → text
+var variableTable = fsm.NewTable[string, string]("cluster.variables", fsm.Impersonal).Since(log.Variables)
 
 var errVariable = fault.Declare("variable.invalid", fault.NotAcceptable, "the variable has a malformed name or is too large, or there are too many")
 
@@ -30,8 +30,7 @@ func Variable(r fsm.Reader, name string, open func(name string) (string, error))
 		return "", nil
 	}
 
-	value, _ := r.Get(variableTable, []byte(name))
-	return string(value), nil
+	return variableTable.Value(r, name), nil
 }
 
 // VariableEntry returns the log entry that sets a variable, or deletes it if the value is empty. The function seal
@@ -51,21 +50,16 @@ func PlainVariableEntry(name, value string) *log.Entry {
 }
 
 func setVariable(tx *fsm.Tx, body *clusterpb.Variable) error {
-	_, exists := tx.Get(variableTable, []byte(body.Name))
-	full := !exists && len(keys(tx, variableTable, nil)) >= maxVariables
+	full := !variableTable.Has(tx, body.Name) && variableTable.Range(tx).Count() >= maxVariables
 	if full || len(body.Value) > maxVariable || !nodeName.MatchString(body.Name) {
 		return errVariable.New(body.Name)
 	}
 
-	putVariable(tx, body.Name, []byte(body.Value))
+	putVariable(tx, body.Name, body.Value)
 	return nil
 }
 
-func putVariable(tx *fsm.Tx, name string, value []byte) {
-	tx.Delete(SecretTable, []byte(name))
-	if len(value) == 0 {
-		tx.Delete(variableTable, []byte(name))
-	} else {
-		tx.Put(variableTable, []byte(name), value)
-	}
+func putVariable(tx *fsm.Tx, name, value string) {
+	SecretTable.Delete(tx, name)
+	variableTable.PutOrDelete(tx, name, value, value != "")
 }

@@ -70,14 +70,13 @@ func CertificateFaults(r fsm.Reader) []CertificateFault { return slices.Clone(ke
 var keptFaults = fsm.NewMemo(readCertificateFaults)
 
 func readCertificateFaults(r fsm.Reader) (all []CertificateFault) {
-	r.Scan(SettingTable, nil, nil, func(k, v []byte) bool {
-		if name := CurrentName(fsm.SplitKey(k)[0]); IsCertificates(name) {
-			if _, err := plainCertificates(name, string(v)); err != nil {
-				all = append(all, CertificateFault{name, certs.HoldsKey(string(v)), err})
+	for key, value := range SettingTable.All(r) {
+		if name := CurrentName(key.Name); IsCertificates(name) {
+			if _, err := plainCertificates(name, value); err != nil {
+				all = append(all, CertificateFault{name, certs.HoldsKey(value), err})
 			}
 		}
-		return true
-	})
+	}
 	return all
 }
 

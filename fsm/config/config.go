@@ -16,6 +16,7 @@
 package config
 
 import (
+	"slices"
 	"strconv"
 
 	"muster/fsm"
@@ -30,9 +31,15 @@ const MaxDomains = 100
 
 // Tables of this module.
 var (
-	DomainTable  = fsm.NewTable[[]byte, []byte]("config.domains", fsm.Impersonal)                                 // set of IM domains, keyed by domain name
-	SettingTable = fsm.NewTable[[]byte, []byte]("config.settings", fsm.Naming(fsm.WithAccount, fsm.Confidential)) // (setting name, decimal node ID) → value; node 0 holds the cluster-wide value
+	DomainTable  = fsm.NewTable[string, fsm.None]("config.domains", fsm.Impersonal)
+	SettingTable = fsm.NewTable[SettingID, string]("config.settings", fsm.Naming(fsm.WithAccount, fsm.Confidential))
 )
+
+// SettingID is the key of a value in SettingTable.
+type SettingID struct {
+	Name string // as stored; see CurrentName
+	Node string // decimal node ID; "0" for the cluster-wide value
+}
 
 // InUse returns an error if a domain is in use and must not be removed.
 type InUse func(tx *fsm.Tx, domain string) error
@@ -81,23 +88,10 @@ func ResetEntry(name string, node uint32) *log.Entry {
 }
 
 // Domains returns the IM domains in alphabetical order.
-func Domains(r fsm.Reader) []string {
-	var out []string
-	r.Scan(DomainTable, nil, nil, func(k, _ []byte) bool {
-		out = append(out, string(k))
-		return true
-	})
-	return out
-}
+func Domains(r fsm.Reader) []string { return slices.Collect(DomainTable.Keys(r)) }
 
 // IsDomain reports whether the cluster serves domain, which must be normalised.
-func IsDomain(r fsm.Reader, domain string) bool {
-	if domain == "" {
-		return false
-	}
-	_, ok := r.Get(DomainTable, []byte(domain))
-	return ok
-}
+func IsDomain(r fsm.Reader, domain string) bool { return domain != "" && DomainTable.Has(r, domain) }
 
 func addDomain(tx *fsm.Tx, body *configpb.Domain) error {
 	j, err := jid.Parse(body.Name)
@@ -110,7 +104,7 @@ func addDomain(tx *fsm.Tx, body *configpb.Domain) error {
 	if len(Domains(tx)) >= MaxDomains {
 		return fault.New(fault.TooLarge, "domain.add", body.Name, "too many domains")
 	}
-	tx.Put(DomainTable, []byte(body.Name), nil)
+	DomainTable.Add(tx, body.Name)
 	return nil
 }
 
@@ -127,15 +121,17 @@ func removeDomain(tx *fsm.Tx, e *log.Entry, inUse []InUse) error {
 			return err
 		}
 	}
-	tx.Delete(DomainTable, []byte(body.Name))
+	DomainTable.Delete(tx, body.Name)
 	return nil
 }
 
-// SettingKey returns the key of a setting's value in SettingTable. Node 0 selects the cluster-wide value.
-func SettingKey(name string, node uint32) []byte { return settingKey(name, node) }
+// SettingKey returns the stored key of a setting's value in SettingTable. Node 0 selects the cluster-wide value.
+func SettingKey(name string, node uint32) []byte {
+	return SettingTable.EncodeKey(settingKey(name, node))
+}
 
-func settingKey(name string, node uint32) []byte {
-	return fsm.Key(storedName(name), strconv.FormatUint(uint64(node), 10))
+func settingKey(name string, node uint32) SettingID {
+	return SettingID{storedName(name), strconv.FormatUint(uint64(node), 10)}
 }
 
 func setSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
@@ -150,7 +146,7 @@ func setSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
 		return err
 	}
 	record(tx, e, body, &body.Value)
-	tx.Put(SettingTable, settingKey(body.Name, body.Node), []byte(body.Value))
+	SettingTable.Put(tx, settingKey(body.Name, body.Node), body.Value)
 	return nil
 }
 
@@ -163,7 +159,7 @@ func resetSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
 		return err
 	}
 	record(tx, e, body, nil)
-	tx.Delete(SettingTable, settingKey(body.Name, body.Node))
+	SettingTable.Delete(tx, settingKey(body.Name, body.Node))
 	return nil
 }
 

@@ -1,10 +1,10 @@
 package config
 
 import (
-	"bytes"
-	"encoding/binary"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	"muster/fsm"
 	"muster/fsm/config/configpb"
@@ -17,7 +17,7 @@ const (
 	MaxHistory = 100
 )
 
-var historyTable = fsm.NewTable[[]byte, []byte]("config.history", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(historySince) // sequence number → Change
+var historyTable = fsm.NewTable[uint64, *configpb.Change]("config.history", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(historySince) // by sequence number
 
 // Change is one item in the history of setting changes. It holds the complete old and new value, which the audit log
 // does not.
@@ -31,7 +31,7 @@ type Change struct {
 
 // History returns the latest setting changes, newest first. Changes are recorded only from cluster version 5 on.
 func History(r fsm.Reader) (all []Change) {
-	for _, row := range fsm.Rows[configpb.Change](r, historyTable, nil) {
+	for row := range historyTable.Range(r).Backward().Values() {
 		row.Name = CurrentName(row.Name)
 		for _, value := range []*string{row.Before, row.After} {
 			if value != nil {
@@ -40,7 +40,6 @@ func History(r fsm.Reader) (all []Change) {
 		}
 		all = append(all, Change{row.Name, row.Node, row.Before, row.After, row.Actor, row.Surface, time.Unix(0, row.Time)})
 	}
-	slices.Reverse(all)
 	return all
 }
 
@@ -51,30 +50,25 @@ func record(tx *fsm.Tx, e *log.Entry, s *configpb.Setting, after *string) {
 		return
 	}
 	row := &configpb.Change{Name: s.Name, Node: s.Node, After: after, Actor: fsm.Text(e.Actor), Surface: fsm.Text(e.Surface), Time: e.Time.UnixNano()}
-	old, had := tx.Get(SettingTable, settingKey(s.Name, s.Node))
-	if had == (after != nil) && (!had || string(old) == *after) {
+	old, had := SettingTable.Get(tx, settingKey(s.Name, s.Node))
+	if had == (after != nil) && (!had || old == *after) {
 		return
 	}
 	if had {
-		row.Before = new(string(old))
+		row.Before = new(old)
 	}
-	var last uint64
-	tx.Scan(historyTable, nil, nil, func(k, _ []byte) bool {
-		last = binary.BigEndian.Uint64(k)
-		return true
-	})
-	tx.Save(historyTable, binary.BigEndian.AppendUint64(nil, last+1), row)
+	last, _, _ := historyTable.Range(tx).Backward().First()
+	historyTable.Put(tx, last+1, row)
 	if last >= MaxHistory {
-		tx.Delete(historyTable, binary.BigEndian.AppendUint64(nil, last+1-MaxHistory))
+		historyTable.Delete(tx, last+1-MaxHistory)
 	}
 }
 
 // removeFromHistory removes a deleted or renamed user's JID from the history of setting changes. Otherwise, reverting a
 // setting could bring the JID back. A new account with that JID would then get the former user's rights.
 func removeFromHistory(tx *fsm.Tx, name string) {
-	tx.Scan(historyTable, nil, nil, func(k, v []byte) bool {
-		var row configpb.Change
-		fsm.Decode(historyTable, v, &row)
+	historyTable.Range(tx).Update(tx, func(row *configpb.Change) bool {
+		before := proto.Clone(row)
 		if row.Actor == name {
 			row.Actor = ""
 		}
@@ -83,9 +77,6 @@ func removeFromHistory(tx *fsm.Tx, name string) {
 				*value = withoutUser(*value, name)
 			}
 		}
-		if encoded := fsm.Encode(&row); !bytes.Equal(encoded, v) {
-			tx.Put(historyTable, k, encoded)
-		}
-		return true
+		return !proto.Equal(before, row)
 	})
 }

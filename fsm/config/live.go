@@ -30,12 +30,11 @@ func NewLive(r fsm.Reader, node uint32) *Live {
 // Reload reads all settings again.
 func (l *Live) Reload() {
 	values := map[string]any{}
-	l.r.Scan(SettingTable, nil, nil, func(k, _ []byte) bool {
-		if d := registry[CurrentName(fsm.SplitKey(k)[0])]; d != nil {
+	for key := range SettingTable.Keys(l.r) {
+		if d := registry[CurrentName(key.Name)]; d != nil {
 			values[d.Name] = d.read(l.r, l.node)
 		}
-		return true
-	})
+	}
 	for _, i := range implications {
 		if d := registry[i.name]; d != nil {
 			values[d.Name] = d.read(l.r, l.node)

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"testing"
 
-	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/config/configpb"
 	"muster/fsm/fsmtest"
@@ -18,7 +17,7 @@ var renamed = config.Int("ldap.test", 1, 0, 9, config.Cluster, "A setting that i
 func TestLogKeepsStoredNames(t *testing.T) {
 	r := fsmtest.New(t, config.Module())
 	r.Must(config.SetEntry("ldap.test", "5", 0))
-	if value, _ := r.M.Get(config.SettingTable, fsm.Key("directory.test", "0")); string(value) != "5" {
+	if value := config.SettingTable.Value(r.M, config.SettingID{Name: "directory.test", Node: "0"}); value != "5" {
 		t.Errorf("the row of directory.test holds %q", value)
 	}
 	if got, live := renamed.Get(r.M, 0), config.NewLive(r.M, 1).Int(renamed); got != 5 || live != 5 {

@@ -8,12 +8,12 @@ import (
 const sinceOrigin log.ClusterVersion = 7
 
 // originTable has one row, the cluster version at creation. A cluster from before version 7 gets it from storeImplied.
-var originTable = fsm.NewTable[[]byte, []byte]("config.origin", fsm.Impersonal).Since(sinceOrigin)
+var originTable = fsm.NewTable[fsm.None, uint8]("config.origin", fsm.Impersonal).Since(sinceOrigin)
 
 // RecordOrigin stores the version with which a cluster is created. A restored cluster keeps that of its backup.
 func RecordOrigin(tx *fsm.Tx, version log.ClusterVersion) {
 	if version >= sinceOrigin {
-		tx.Put(originTable, nil, []byte{byte(version)})
+		originTable.Put(tx, fsm.None{}, uint8(version))
 	}
 }
 
@@ -30,23 +30,23 @@ func implied(r fsm.Reader, name string) (string, bool) {
 			continue
 		}
 
-		_, migrated := r.Get(originTable, nil)
-		cause, set := r.Get(SettingTable, settingKey(i.cause, 0))
-		return i.value, !migrated && set && registry[i.cause] != nil && string(cause) != registry[i.cause].Default
+		migrated := originTable.Has(r, fsm.None{})
+		cause, set := SettingTable.Get(r, settingKey(i.cause, 0))
+		return i.value, !migrated && set && registry[i.cause] != nil && cause != registry[i.cause].Default
 	}
 	return "", false
 }
 
 // storeImplied turns the implied values into ordinary ones, which an administrator can reset.
 func storeImplied(tx *fsm.Tx, to log.ClusterVersion) {
-	if _, migrated := tx.Get(originTable, nil); migrated || to < log.OneDefault {
+	if originTable.Has(tx, fsm.None{}) || to < log.OneDefault {
 		return
 	}
 
 	for _, i := range implications {
-		_, set := tx.Get(SettingTable, settingKey(i.name, 0))
+		set := SettingTable.Has(tx, settingKey(i.name, 0))
 		if value, ok := implied(tx, i.name); ok && !set {
-			tx.Put(SettingTable, settingKey(i.name, 0), []byte(value))
+			SettingTable.Put(tx, settingKey(i.name, 0), value)
 		}
 	}
 	RecordOrigin(tx, to)

@@ -46,8 +46,8 @@ func publicURL(r fsm.Reader, name string) (string, bool) {
 			continue
 		}
 
-		stored, _ := r.Get(SettingTable, settingKey("cluster.public_name", 0))
-		host := strings.TrimSuffix(strings.ToLower(string(stored)), ":443")
+		stored := SettingTable.Value(r, settingKey("cluster.public_name", 0))
+		host := strings.TrimSuffix(strings.ToLower(stored), ":443")
 		return u.scheme + host + u.path, host != ""
 	}
 	return "", false

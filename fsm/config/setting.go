@@ -125,12 +125,12 @@ func Effective(r fsm.Reader, name string, node uint32) (value, source string, ok
 		return "", "", false
 	}
 	if node != 0 && d.Scope == Node {
-		if b, ok := r.Get(SettingTable, settingKey(name, node)); ok {
-			return string(b), "node", true
+		if value, ok := SettingTable.Get(r, settingKey(name, node)); ok {
+			return value, "node", true
 		}
 	}
-	if b, ok := r.Get(SettingTable, settingKey(name, 0)); ok {
-		return visible(name, string(b)), "cluster", true
+	if value, ok := SettingTable.Get(r, settingKey(name, 0)); ok {
+		return visible(name, value), "cluster", true
 	}
 	if value, ok := implied(r, name); ok {
 		return value, "cluster", true

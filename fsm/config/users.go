@@ -37,33 +37,31 @@ func RemoveUser(tx *fsm.Tx, name string) { RenameUser(tx, name, "") }
 // argument) is empty, the old JID is only removed.
 func RenameUser(tx *fsm.Tx, name, to string) {
 	for _, setting := range userLists {
-		tx.Scan(SettingTable, fsm.Prefix(setting), nil, func(key, value []byte) bool {
-			if rest := withoutUser(string(value), name); rest != string(value) {
-				tx.Put(SettingTable, key, []byte(strings.TrimSpace(withoutUser(rest, to)+" "+to)))
+		for key, value := range SettingTable.All(tx, setting) {
+			if rest := withoutUser(value, name); rest != value {
+				SettingTable.Put(tx, key, strings.TrimSpace(withoutUser(rest, to)+" "+to))
 			}
-			return true
-		})
+		}
 	}
 	removeFromHistory(tx, name)
 }
 
 // SettingsListing returns the keys in SettingTable of the values that list a user.
-func SettingsListing(r fsm.Reader, name string) (keys [][]byte) {
+func SettingsListing(r fsm.Reader, name string) (keys []SettingID) {
 	for _, setting := range userLists {
-		r.Scan(SettingTable, fsm.Prefix(setting), nil, func(key, value []byte) bool {
-			if withoutUser(string(value), name) != string(value) {
-				keys = append(keys, slices.Clone(key))
+		for key, value := range SettingTable.All(r, setting) {
+			if withoutUser(value, name) != value {
+				keys = append(keys, key)
 			}
-			return true
-		})
+		}
 	}
 	return keys
 }
 
 // AddUser adds a user to the value at a key that SettingsListing returned.
-func AddUser(tx *fsm.Tx, key []byte, name string) {
-	value, _ := tx.Get(SettingTable, key)
-	tx.Put(SettingTable, key, []byte(strings.TrimSpace(withoutUser(string(value), name)+" "+name)))
+func AddUser(tx *fsm.Tx, key SettingID, name string) {
+	value := SettingTable.Value(tx, key)
+	SettingTable.Put(tx, key, strings.TrimSpace(withoutUser(value, name)+" "+name))
 }
 
 // withoutUser removes a bare JID from a space-separated list. A list that lacks the JID is returned unchanged.

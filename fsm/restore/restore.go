@@ -28,9 +28,12 @@ const (
 
 // Tables of this module.
 var (
-	Table    = fsm.NewTable[[]byte, []byte]("restore.info", fsm.Impersonal)     // a single row with the restore history
-	deferred = fsm.NewTable[[]byte, []byte]("restore.deferred", fsm.Impersonal) // deletions postponed until an administrator confirms the restore, keyed by (external system, object key)
+	Table    = fsm.NewTable[fsm.None, *restorepb.InfoRow]("restore.info", fsm.Impersonal)
+	deferred = fsm.NewTable[object, fsm.None]("restore.deferred", fsm.Impersonal) // deletions postponed until an administrator confirms the restore
 )
+
+// object names an object in an external system.
+type object struct{ System, Key string }
 
 var restoreAhead = fsm.RedateObstacle("restore", "the restore of this cluster is dated in the future")
 
@@ -57,8 +60,8 @@ type Info struct {
 
 // Get returns the restore history.
 func Get(r fsm.Reader) (info Info) {
-	var row restorepb.InfoRow
-	if !fsm.Load(r, Table, nil, &row) {
+	row, ok := Table.Get(r, fsm.None{})
+	if !ok {
 		return info
 	}
 	for _, s := range row.Sources {
@@ -72,8 +75,8 @@ func Get(r fsm.Reader) (info Info) {
 // confirm that it replaces the original cluster. Until then, the original may still be running, so this cluster must
 // not delete or overwrite data in external systems.
 func Pending(r fsm.Reader) bool {
-	var row restorepb.InfoRow
-	return fsm.Load(r, Table, nil, &row) && !row.Confirmed
+	row, ok := Table.Get(r, fsm.None{})
+	return ok && !row.Confirmed
 }
 
 // OriginID returns the cluster's original ID. Restoring a backup gives the cluster a new ID, but identifiers configured
@@ -92,7 +95,7 @@ func OriginID(r fsm.Reader) string {
 // reference to the object. It does nothing unless a restore is awaiting confirmation.
 func Defer(tx *fsm.Tx, system, key string) {
 	if Pending(tx) {
-		tx.Put(deferred, fsm.Key(system, key), nil)
+		deferred.Add(tx, object{system, key})
 	}
 }
 
@@ -100,22 +103,15 @@ func Defer(tx *fsm.Tx, system, key string) {
 // restore. It returns up to MaxDeleted keys, sorted. To get the next page, pass the previous page's last key as the
 // last argument.
 func Deferred(r fsm.Reader, system, after string) (keys []string) {
-	prefix := fsm.Prefix(system)
-	r.Scan(deferred, prefix, fsm.Key(system, after), func(k, _ []byte) bool {
-		if key := string(k[len(prefix):]); key != after {
-			keys = append(keys, key)
-		}
-		return len(keys) < MaxDeleted
-	})
+	for o := range deferred.Range(r, system).After(object{system, after}).Limit(MaxDeleted).Keys() {
+		keys = append(keys, o.Key)
+	}
 	return keys
 }
 
 // CountDeferred counts the deletions in external systems that were postponed until an administrator confirms the
 // restore.
-func CountDeferred(r fsm.Reader) (n int) {
-	r.Scan(deferred, nil, nil, func(_, _ []byte) bool { n++; return true })
-	return n
-}
+func CountDeferred(r fsm.Reader) int { return deferred.Range(r).Count() }
 
 // RecordEntry returns the log entry that records a restore and marks it as unconfirmed (see Pending).
 func RecordEntry(s Source) *log.Entry {
@@ -132,23 +128,23 @@ func DeletedEntry(system string, keys ...string) *log.Entry {
 }
 
 func record(tx *fsm.Tx, body *restorepb.Source) error {
-	var row restorepb.InfoRow
-	fsm.Load(tx, Table, nil, &row)
-	if row.Sources = append(row.Sources, body); len(row.Sources) > maxSources {
+	row := Table.Value(tx, fsm.None{})
+	row.Sources = append(row.Sources, body)
+	if len(row.Sources) > maxSources {
 		row.Sources = slices.Delete(row.Sources, 1, 2)
 	}
 	row.Restored, row.Confirmed = tx.Time().Unix(), false
-	tx.Save(Table, nil, &row)
+	Table.Put(tx, fsm.None{}, row)
 	return nil
 }
 
 func confirm(tx *fsm.Tx, _ *log.Entry) error {
-	var row restorepb.InfoRow
-	if !fsm.Load(tx, Table, nil, &row) {
+	row, ok := Table.Get(tx, fsm.None{})
+	if !ok {
 		return fault.New(fault.NotFound, "restore.confirm", "", "this cluster was not restored from a backup")
 	}
 	row.Confirmed = true
-	tx.Save(Table, nil, &row)
+	Table.Put(tx, fsm.None{}, row)
 	return nil
 }
 
@@ -157,7 +153,7 @@ func deleted(tx *fsm.Tx, body *restorepb.Deleted) error {
 		return fault.New(fault.TooLarge, "restore.deleted", body.System, "too many keys in one entry")
 	}
 	for _, key := range body.Keys {
-		tx.Delete(deferred, fsm.Key(body.System, key))
+		deferred.Delete(tx, object{body.System, key})
 	}
 	return nil
 }

@@ -7,7 +7,6 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/config"
-	"muster/fsm/token/tokenpb"
 	"muster/fsm/user"
 )
 
@@ -37,8 +36,8 @@ func (t Issued) Valid(r fsm.Reader, name string, now time.Time) bool {
 
 // Agents returns the clients of a user that have used or revoked a token.
 func Agents(r fsm.Reader, name string) (all []Agent) {
-	for key := range fsm.Rows[tokenpb.ClientRow](r, clientTable, clientPrefix(name)) {
-		all = append(all, Agent(key[len(key)-len(Agent{}):]))
+	for key := range clientTable.Keys(r, name) {
+		all = append(all, key.Agent)
 	}
 	return all
 }

@@ -34,9 +34,14 @@ const (
 const day = 24 * time.Hour
 
 var (
-	clientTable = fsm.NewTable[[]byte, []byte]("token.clients", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)) // (bare JID, client UUID) → cutoff day; the client's login tokens issued before that day are revoked
-	userTable   = fsm.NewTable[[]byte, []byte]("token.users", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))   // bare JID → login token revocations that apply to all of the user's clients
+	clientTable = fsm.NewTable[clientKey, *tokenpb.ClientRow]("token.clients", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))
+	userTable   = fsm.NewTable[string, *tokenpb.UserRow]("token.users", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)) // the revocations that apply to all of a user's clients
 )
+
+type clientKey struct {
+	User  string
+	Agent Agent
+}
 
 // Module returns the state machine module that stores FAST token revocations.
 func Module() fsm.Module {
@@ -84,24 +89,15 @@ type Validity struct {
 // ValidityOf returns the data needed to check whether a client's FAST login tokens are revoked. It returns the zero
 // value if none were ever revoked.
 func ValidityOf(r fsm.Reader, name string, agent Agent) Validity {
-	var (
-		all tokenpb.UserRow
-		one tokenpb.ClientRow
-	)
-	fsm.Load(r, userTable, []byte(name), &all)
-	fsm.Load(r, clientTable, clientKey(name, agent), &one)
+	all, one := userTable.Value(r, name), clientTable.Value(r, clientKey{name, agent})
 	return Validity{Generation: all.Generation, Before: max(all.Before, one.Before)}
 }
-
-func clientKey(name string, agent Agent) []byte { return append(clientPrefix(name), agent[:]...) }
-
-func clientPrefix(name string) []byte { return append([]byte(name), 0) }
 
 // DisableUser revokes all of a user's FAST login tokens. Package fsm/user calls it when the account is disabled (see
 // user.Hooks).
 func DisableUser(tx *fsm.Tx, name string) error {
-	deleteClients(tx, name, func([]byte, uint32) bool { return true })
-	tx.Save(userTable, []byte(name), &tokenpb.UserRow{Generation: tx.Index()})
+	clientTable.DeleteAll(tx, name)
+	userTable.Put(tx, name, &tokenpb.UserRow{Generation: tx.Index()})
 	return nil
 }
 
@@ -109,22 +105,9 @@ func DisableUser(tx *fsm.Tx, name string) error {
 // work for a later account with the same JID, because each token also depends on the account's password and creation
 // time.
 func DeleteUser(tx *fsm.Tx, name string) error {
-	deleteClients(tx, name, func([]byte, uint32) bool { return true })
-	tx.Delete(userTable, []byte(name))
+	clientTable.DeleteAll(tx, name)
+	userTable.Delete(tx, name)
 	return nil
-}
-
-// deleteClients passes each of a user's per-client revocation rows to the callback, and deletes the row if the callback
-// returns true. It returns the number of rows that remain.
-func deleteClients(tx *fsm.Tx, name string, gone func(key []byte, before uint32) bool) (left int) {
-	for k, row := range fsm.Rows[tokenpb.ClientRow](tx, clientTable, clientPrefix(name)) {
-		if gone(k, row.Before) {
-			tx.Delete(clientTable, k)
-		} else {
-			left++
-		}
-	}
-	return left
 }
 
 // revoke is the handler of RevokeEntry.
@@ -139,19 +122,19 @@ func revoke(tx *fsm.Tx, body *tokenpb.Void) error {
 	case !user.Exists(tx, body.User):
 		return fault.New(fault.NotFound, "token.void", body.User, "no such user")
 	case all:
-		deleteClients(tx, body.User, func([]byte, uint32) bool { return true })
-		tx.Save(userTable, []byte(body.User), &tokenpb.UserRow{Generation: tx.Index(), Before: today})
+		clientTable.DeleteAll(tx, body.User)
+		userTable.Put(tx, body.User, &tokenpb.UserRow{Generation: tx.Index(), Before: today})
 		return nil
 	}
 	agent := Agent(body.Agent)
 	if body.Before <= ValidityOf(tx, body.User, agent).Before {
 		return nil
 	}
-	key := clientKey(body.User, agent)
-	if _, have := tx.Get(clientTable, key); !have {
+	key := clientKey{body.User, agent}
+	if !clientTable.Has(tx, key) {
 		evictClients(tx, body.User, today)
 	}
-	tx.Save(clientTable, key, &tokenpb.ClientRow{Before: body.Before})
+	clientTable.Put(tx, key, &tokenpb.ClientRow{Before: body.Before})
 	return nil
 }
 
@@ -162,24 +145,29 @@ func revoke(tx *fsm.Tx, body *tokenpb.Void) error {
 // row with the oldest cutoff, which belongs to the longest inactive client. That cutoff then applies to all of the
 // user's clients, so that no revoked token becomes valid again.
 func evictClients(tx *fsm.Tx, name string, today uint32) {
-	lowest := uint32(0)
-	left := deleteClients(tx, name, func(_ []byte, before uint32) bool {
-		if before+MaxDays < today {
-			return true
+	lowest, left := uint32(0), 0
+	for key, client := range clientTable.All(tx, name) {
+		if client.Before+MaxDays < today {
+			clientTable.Delete(tx, key)
+			continue
 		}
-		if lowest == 0 || before < lowest {
-			lowest = before
+		left++
+		if lowest == 0 || client.Before < lowest {
+			lowest = client.Before
 		}
-		return false
-	})
+	}
 	if left < MaxClients {
 		return
 	}
-	var row tokenpb.UserRow
-	fsm.Load(tx, userTable, []byte(name), &row)
+
+	row := userTable.Value(tx, name)
 	row.Before = max(row.Before, lowest)
-	tx.Save(userTable, []byte(name), &row)
-	deleteClients(tx, name, func(_ []byte, before uint32) bool { return before <= row.Before })
+	userTable.Put(tx, name, row)
+	for key, client := range clientTable.All(tx, name) {
+		if client.Before <= row.Before {
+			clientTable.Delete(tx, key)
+		}
+	}
 }
 
 // revoked is fsm.Module.Revoked.
@@ -190,23 +178,20 @@ func revoked(h fsm.History, c fsm.Change) fsm.Revocation {
 	if c.Table == userTable {
 		return revokedAll(h, c)
 	}
-	agent := len(c.Key) - len(Agent{})
-	name := h.JID(string(c.Key[:agent-1]))
+	key := clientTable.KeyOf(c)
+	name := h.JID(key.User)
 	if name == "" {
 		return fsm.Revocation{}
 	}
-	var row tokenpb.ClientRow
-	fsm.Decode(clientTable, c.After, &row)
-	return fsm.Revokes(name, "a FAST token was revoked", RevokeEntry(Revocation{name, Agent(c.Key[agent:]), row.Before}))
+	row, _ := clientTable.After(c)
+	return fsm.Revokes(name, "a FAST token was revoked", RevokeEntry(Revocation{name, key.Agent, row.Before}))
 }
 
 // revokedAll repeats a RevokeAllEntry, which alone sets a new generation together with a cutoff day.
 func revokedAll(h fsm.History, c fsm.Change) fsm.Revocation {
-	var before, after tokenpb.UserRow
-	fsm.Decode(userTable, c.Before, &before)
-	fsm.Decode(userTable, c.After, &after)
-
-	name := h.JID(string(c.Key))
+	before, _ := userTable.Before(c)
+	after, _ := userTable.After(c)
+	name := h.JID(userTable.KeyOf(c))
 	if name == "" || after.Generation == before.Generation || after.Before == 0 {
 		return fsm.Revocation{}
 	}

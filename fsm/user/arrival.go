@@ -13,23 +13,14 @@ const (
 	Releasing           // the source has forwarded everything; a message is held only behind a held one of its sender
 )
 
-var arriving = fsm.NewTable[[]byte, []byte]("user.arriving", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover) // bare JID → Arrival
+var arriving = fsm.NewTable[string, Arrival]("user.arriving", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover)
 
 // ArrivalOf returns an account's stage.
-func ArrivalOf(r fsm.Reader, name string) Arrival {
-	if v, ok := r.Get(arriving, []byte(name)); ok {
-		return Arrival(v[0])
-	}
-	return NotArriving
-}
+func ArrivalOf(r fsm.Reader, name string) Arrival { return arriving.Value(r, name) }
 
 // SetArrival sets an account's stage. It does nothing before cluster version SinceHandover.
 func SetArrival(tx *fsm.Tx, name string, stage Arrival) {
-	switch {
-	case tx.Version() < SinceHandover:
-	case stage == NotArriving:
-		tx.Delete(arriving, []byte(name))
-	default:
-		tx.Put(arriving, []byte(name), []byte{byte(stage)})
+	if tx.Version() >= SinceHandover {
+		arriving.PutOrDelete(tx, name, stage, stage != NotArriving)
 	}
 }

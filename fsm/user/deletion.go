@@ -19,7 +19,7 @@ var DeletedRetention = config.Duration("account.deleted_retention", 30*24*time.H
 	"Period for which a deleted user can be restored with all data. A change applies to later deletions. 0: erase the data at once.")
 
 // DeletedTable lists the accounts that can be restored.
-var DeletedTable = fsm.NewTable[[]byte, []byte]("user.deleted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // alias → Deleted
+var DeletedTable = fsm.NewTable[string, *userpb.Deleted]("user.deleted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // by alias
 
 // Deleted is a deleted account that can be restored.
 type Deleted struct {
@@ -57,26 +57,29 @@ func RestoreEntry(alias, to string) *log.Entry {
 
 // GetDeleted returns a deleted account by its alias.
 func GetDeleted(r fsm.Reader, alias string) (Deleted, bool) {
-	v, ok := r.Get(DeletedTable, []byte(alias))
+	row, ok := DeletedTable.Get(r, alias)
 	if !ok {
 		return Deleted{}, false
 	}
-	return decodeDeleted(alias, v), true
+	return decodeDeleted(alias, row), true
 }
 
 // ScanDeleted calls fn for the deleted accounts in order of alias, until it returns false.
 func ScanDeleted(r fsm.Reader, fn func(Deleted) bool) {
-	r.Scan(DeletedTable, nil, nil, func(k, v []byte) bool { return fn(decodeDeleted(string(k), v)) })
+	for alias, row := range DeletedTable.All(r) {
+		if !fn(decodeDeleted(alias, row)) {
+			return
+		}
+	}
 }
 
 // DeletedWith returns the deleted accounts that had a JID, latest first.
 func DeletedWith(r fsm.Reader, name string) (all []Deleted) {
-	eachTenure(r, name, func(t tenure) bool {
+	for t := range tenuresOf(r, name) {
 		if d, ok := GetDeleted(r, t.next()); ok && !slices.ContainsFunc(all, func(other Deleted) bool { return other.Alias == d.Alias }) {
 			all = append(all, d)
 		}
-		return true
-	})
+	}
 	return all
 }
 
@@ -104,9 +107,7 @@ func (d Deleted) MessageName(r fsm.Reader) string {
 // Generation is the function Generation for the time of the deletion.
 func (d Deleted) Generation() uint64 { return d.generation }
 
-func decodeDeleted(alias string, v []byte) Deleted {
-	var row userpb.Deleted
-	fsm.Decode(DeletedTable, v, &row)
+func decodeDeleted(alias string, row *userpb.Deleted) Deleted {
 	return Deleted{userOf(row.Name, row.Account), alias, time.Unix(0, row.Time).UTC(), time.Unix(0, row.Expires).UTC()}
 }
 
@@ -144,7 +145,7 @@ func (h Hooks) remove(tx *fsm.Tx, e *log.Entry, body *userpb.Delete) error {
 	if err := run(tx, name, h.deletion(kind)); err != nil {
 		return err
 	}
-	tx.Delete(Table, []byte(name))
+	Table.Delete(tx, name)
 	addCount(tx, j.Domain, -1)
 	cluster.Unassign(tx, name)
 	if tx.Version() >= SinceEpochs {
@@ -165,15 +166,15 @@ func (h Hooks) remove(tx *fsm.Tx, e *log.Entry, body *userpb.Delete) error {
 func (h Hooks) retain(tx *fsm.Tx, name string, row *userpb.UserRow, period time.Duration) error {
 	alias := Alias(name, ID(row.Id))
 	h.revoke(tx, name, AllRights, "")
-	tx.Save(DeletedTable, []byte(alias), &userpb.Deleted{Name: name, Account: row, Time: tx.Time().UnixNano(), Expires: tx.Time().Add(period).UnixNano()})
+	DeletedTable.Put(tx, alias, &userpb.Deleted{Name: name, Account: row, Time: tx.Time().UnixNano(), Expires: tx.Time().Add(period).UnixNano()})
 	keepSettings(tx, name, alias)
 	return runRename(tx, name, alias, h.Retain)
 }
 
 func (h Hooks) restore(tx *fsm.Tx, body *userpb.Rename) error {
-	var d userpb.Deleted
 	alias := body.From
-	if !fsm.Load(tx, DeletedTable, []byte(alias), &d) {
+	d, ok := DeletedTable.Get(tx, alias)
+	if !ok {
 		return errNotDeleted.New(alias)
 	}
 	to := cmp.Or(body.To, d.Name)
@@ -195,8 +196,8 @@ func (h Hooks) restore(tx *fsm.Tx, body *userpb.Rename) error {
 	if email := userOf(to, d.Account).LoginEmail(); email != "" && isLoginEmail(tx, email) {
 		d.Account.EmailOrigin = uint32(EmailUnverified)
 	}
-	tx.Delete(DeletedTable, []byte(alias))
-	tx.Delete(departed, []byte(to))
+	DeletedTable.Delete(tx, alias)
+	departed.Delete(tx, to)
 	Hooks{}.save(tx, to, d.Account, AllRights, "")
 	addCount(tx, jid.MustParse(to).Domain, 1)
 	cluster.AssignNew(tx, to)
@@ -211,14 +212,14 @@ func (h Hooks) restore(tx *fsm.Tx, body *userpb.Rename) error {
 }
 
 func (h Hooks) purge(tx *fsm.Tx, d Deleted, kind tombstoneKind) error {
-	tx.Delete(DeletedTable, []byte(d.Alias))
+	DeletedTable.Delete(tx, d.Alias)
 	noteErased(tx, d.Alias)
 	putTombstone(tx, d.MessageName(tx), kind)
 	if err := run(tx, d.Alias, h.deletion(kind)); err != nil {
 		return err
 	}
 
-	dropKept(tx, d.Alias) // last, because it tells the hooks what belonged to the account
+	kept.DeleteAll(tx, d.Alias) // last, because it tells the hooks what belonged to the account
 	return nil
 }
 
@@ -235,12 +236,12 @@ const keptSettings = "settings"
 // keepSettings records the settings that list a user.
 func keepSettings(tx *fsm.Tx, name, alias string) {
 	for _, key := range config.SettingsListing(tx, name) {
-		Keep(tx, alias, keptSettings, string(key), nil)
+		Keep(tx, alias, keptSettings, string(config.SettingTable.EncodeKey(key)), nil)
 	}
 }
 
 func restoreSettings(tx *fsm.Tx, alias, name string) {
 	for _, k := range TakeKept(tx, alias, keptSettings) {
-		config.AddUser(tx, []byte(k.Key), name)
+		config.AddUser(tx, config.SettingTable.DecodeKey([]byte(k.Key)), name)
 	}
 }

@@ -18,7 +18,7 @@ import (
 // PeerTransport is the value in RemoteTable that routes a user's stanzas to a peer cluster.
 const PeerTransport = "peer"
 
-var shelved = fsm.NewTable[[]byte, []byte]("user.shelved", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename) // set of JIDs that name both a local account and a peer cluster's user; see the explanation above
+var shelved = fsm.NewTable[string, fsm.None]("user.shelved", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename) // JIDs of both a local account and a peer cluster's user
 
 // placeholder returns a substitute JID in the reserved domain .invalid (RFC 6761). It is needed when a local account
 // and a peer cluster's user have the same JID. The peer user's rights are then stored under the substitute, so that the
@@ -33,23 +33,18 @@ func placeholder(name string) string {
 // IsPlaceholder reports whether a JID stands in for a peer cluster's user whose rights are shelved.
 func IsPlaceholder(name string) bool { return strings.HasSuffix(name, "duplicate.invalid") }
 
-func isShelved(r fsm.Reader, name string) bool {
-	_, ok := r.Get(shelved, []byte(name))
-	return ok
-}
-
 func (h Hooks) shelve(tx *fsm.Tx, name string) error {
-	tx.Put(shelved, []byte(name), nil)
+	shelved.Add(tx, name)
 	return h.moveRights(tx, name, placeholder(name))
 }
 
 // unshelve runs after a local account is renamed or deleted. If a peer cluster's user had the same JID, that user's
 // rights were set aside under a placeholder JID. unshelve moves them back to the real JID.
 func (h Hooks) unshelve(tx *fsm.Tx, name string) error {
-	if !isShelved(tx, name) {
+	if !shelved.Has(tx, name) {
 		return nil
 	}
-	tx.Delete(shelved, []byte(name))
+	shelved.Delete(tx, name)
 	return h.moveRights(tx, placeholder(name), name)
 }
 
@@ -90,7 +85,7 @@ func (h Hooks) shelveRenamed(tx *fsm.Tx, from, to string) error {
 	if err := h.vacate(tx, from, to); err != nil {
 		return err
 	}
-	tx.Put(shelved, []byte(to), nil)
+	shelved.Add(tx, to)
 	return h.moveRights(tx, from, placeholder(to))
 }
 
@@ -100,7 +95,7 @@ func PeerRightsJID(r fsm.Reader, name string) string {
 	switch {
 	case !Exists(r, name):
 		return name
-	case isShelved(r, name):
+	case shelved.Has(r, name):
 		return placeholder(name)
 	}
 	return ""

@@ -14,7 +14,7 @@ import (
 // the functions of this file change it. The module of duties calls them.
 
 // dutyJIDs outlasts the duties, because users go on writing to an address that they know.
-var dutyJIDs = fsm.NewTable[[]byte, []byte]("user.duty-jids", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(10) // bare JID → empty
+var dutyJIDs = fsm.NewTable[string, fsm.None]("user.duty-jids", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(10)
 
 var (
 	// ErrIsDuty refuses an operation for users.
@@ -26,22 +26,19 @@ var (
 )
 
 // IsDuty reports whether a bare JID is that of a duty.
-func IsDuty(r fsm.Reader, name string) bool {
-	_, reserved := r.Get(dutyJIDs, []byte(name))
-	return reserved && Exists(r, name)
-}
+func IsDuty(r fsm.Reader, name string) bool { return dutyJIDs.Has(r, name) && Exists(r, name) }
 
 // CheckNotDutyJID returns a Conflict fault if a bare JID is or was that of a duty.
 func CheckNotDutyJID(r fsm.Reader, name string) error {
-	if _, reserved := r.Get(dutyJIDs, []byte(name)); reserved {
+	if dutyJIDs.Has(r, name) {
 		return errDutyJID.New(name, name)
 	}
 	return nil
 }
 
 func checkNoDutyIn(r fsm.Reader, domain string) error {
-	for _, key := range fsm.Keys(r, dutyJIDs, nil) {
-		if name := string(key); strings.HasSuffix(name, "@"+domain) && Exists(r, name) {
+	for name := range dutyJIDs.Keys(r) {
+		if strings.HasSuffix(name, "@"+domain) && Exists(r, name) {
 			return errDutyInDomain.New(domain, name)
 		}
 	}
@@ -59,12 +56,12 @@ func CreateDuty(tx *fsm.Tx, name, displayName string) error {
 		return Verifier{Iterations: minIterations, Salt: make([]byte, minSalt), StoredKey: make([]byte, size), ServerKey: make([]byte, size)}
 	}
 	account := User{Name: name, DisplayName: displayName, IM: true, Presence: true, SHA256: unusable(32), SHA1: unusable(20)}
-	tx.Delete(dutyJIDs, []byte(name))
+	dutyJIDs.Delete(tx, name)
 	if err := HooksOf(tx.Modules()...).create(tx, createBody(account)); err != nil {
 		return err
 	}
 
-	tx.Put(dutyJIDs, []byte(name), nil)
+	dutyJIDs.Add(tx, name)
 	addCount(tx, jid.MustParse(name).Domain, -1)
 	return editDuty(tx, name, func(row *userpb.UserRow) { row.Duty = true })
 }
@@ -85,10 +82,9 @@ func DeleteDuty(tx *fsm.Tx, name string) error {
 }
 
 func editDuty(tx *fsm.Tx, name string, edit func(*userpb.UserRow)) error {
-	var row userpb.UserRow
-	fsm.Load(tx, Table, []byte(name), &row)
-	edit(&row)
+	row := Table.Value(tx, name)
+	edit(row)
 	row.Revision = tx.Index()
-	tx.Save(Table, []byte(name), &row)
-	return checkTexts("duty.put", &row, name)
+	Table.Put(tx, name, row)
+	return checkTexts("duty.put", row, name)
 }

@@ -9,7 +9,7 @@ import (
 
 // ErasedTable lists the accounts that were erased at log.OwnedContent or later. Jobs erase their content from the tables
 // that are too large to search in one log entry.
-var ErasedTable = fsm.NewTable[[]byte, []byte]("user.erased", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.OwnedContent) // ReleaseKey of the alias → empty
+var ErasedTable = fsm.NewTable[[]byte, fsm.None]("user.erased", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.OwnedContent) // by ReleaseKey of the alias
 
 // Erased returns the alias of the account that had a JID at a time, if that account is deleted and cannot be restored.
 func Erased(r fsm.Reader, name string, at time.Time) (alias string, erased bool) {
@@ -19,18 +19,14 @@ func Erased(r fsm.Reader, name string, at time.Time) (alias string, erased bool)
 		return "", false
 	}
 
-	_, restorable := r.Get(DeletedTable, []byte(alias))
-	return alias, !restorable
+	return alias, !DeletedTable.Has(r, alias)
 }
 
 // ErasesContent reports whether ErasedTable lists an account.
-func ErasesContent(r fsm.Reader, alias string) bool {
-	_, listed := r.Get(ErasedTable, ReleaseKey(alias))
-	return listed
-}
+func ErasesContent(r fsm.Reader, alias string) bool { return ErasedTable.Has(r, ReleaseKey(alias)) }
 
 func noteErased(tx *fsm.Tx, alias string) {
 	if tx.Version() >= log.OwnedContent {
-		tx.Put(ErasedTable, ReleaseKey(alias), nil)
+		ErasedTable.Add(tx, ReleaseKey(alias))
 	}
 }

@@ -17,8 +17,7 @@ func Unsettled(control, messages fsm.Reader, name string, now time.Time) bool {
 	if messages == nil {
 		return false
 	}
-	_, purging := control.Get(TombstoneTable, []byte(name))
-	return purging || Vacating(control, name) || ReleaseOf(control, name).Lags(messages, now)
+	return TombstoneTable.Has(control, name) || Vacating(control, name) || ReleaseOf(control, name).Lags(messages, now)
 }
 
 // UnsettledReason says why an account has to wait for Unsettled.
@@ -39,7 +38,7 @@ func (h Hooks) evict(tx *fsm.Tx, name string) error {
 
 func occupy(tx *fsm.Tx, t tenure) {
 	t.Vacant = false
-	tx.Save(names, tenureKey(t.name, t.tick), t.Tenure)
+	tenures.Put(tx, tenureKeyOf(t.name, t.tick), t.Tenure)
 }
 
 // evictForLocal is evict for a new or renamed local account. It also evicts a holder that left before cluster version 7.
@@ -48,7 +47,7 @@ func (h Hooks) evictForLocal(tx *fsm.Tx, name string) error {
 		return nil
 	}
 	handedOver, _ := handoverOf(tx, name)
-	_, purging := tx.Get(TombstoneTable, []byte(name))
+	purging := TombstoneTable.Has(tx, name)
 	if (purging || handedOver != 0 || ReleaseOf(tx, name).Index != 0) && lastTenure(tx, name).Tenure == nil {
 		endTenure(tx, name, &userpb.Tenure{Account: []byte(deriveID(name, tx.Time(), tx.Index())), Vacant: true})
 	}

@@ -1,7 +1,6 @@
 package user
 
 import (
-	"encoding/binary"
 	"math"
 	"time"
 
@@ -18,33 +17,38 @@ const SinceHandover log.ClusterVersion = 6
 
 // Tables of handovers.
 var (
-	former        = fsm.NewTable[[]byte, []byte]("user.former", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceHandover)       // JID that no peer lists any more → ID of the peer that it was routed to
-	HandoverTable = fsm.NewTable[[]byte, []byte]("user.handovers", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceHandover) // JID → Unix nanoseconds of its latest handover, plus one byte if a local account took it
+	former        = fsm.NewTable[string, string]("user.former", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceHandover)         // JID that no peer lists any more → ID of the peer that it was routed to
+	HandoverTable = fsm.NewTable[string, handover]("user.handovers", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceHandover) // a JID's latest handover
 )
+
+type handover struct {
+	At    int64  // Unix nanoseconds
+	Local string // takenLocally or empty
+}
+
+// takenLocally marks a handover to a local account.
+const takenLocally = "\x01"
 
 // Unlisted records that the last peer cluster that listed a JID no longer does.
 func Unlisted(tx *fsm.Tx, name, peerID string) {
-	if !Exists(tx, name) || isShelved(tx, name) { // else the rights are the local account's
-		tx.Put(former, []byte(name), []byte(peerID))
+	if !Exists(tx, name) || shelved.Has(tx, name) { // else the rights are the local account's
+		former.Put(tx, name, peerID)
 	}
 }
 
 // FormerPeer returns the peer ID that Unlisted has recorded, or "".
-func FormerPeer(r fsm.Reader, name string) string {
-	id, _ := r.Get(former, []byte(name))
-	return string(id)
-}
+func FormerPeer(r fsm.Reader, name string) string { return former.Value(r, name) }
 
 // TakeFormerPeer deletes the record of Unlisted and returns its peer ID, or "" if there is none.
 func TakeFormerPeer(tx *fsm.Tx, name string) string {
-	id, ok := tx.Get(former, []byte(name))
+	id, ok := former.Get(tx, name)
 	if ok {
-		tx.Delete(former, []byte(name))
+		former.Delete(tx, name)
 	}
 	if journalState(tx, name) != "" {
-		tx.Delete(former, journalKey(name))
+		former.Delete(tx, journalKey(name))
 	}
-	return string(id)
+	return id
 }
 
 // From cluster version 7, former also records what the peer's journal of renames and deletions says about the JID.
@@ -53,16 +57,13 @@ const (
 	journalReported = "reported" // the user was renamed or deleted
 )
 
-func journalKey(name string) []byte { return fsm.Key(name, "journal") }
+func journalKey(name string) string { return name + "\x00journal" }
 
-func journalState(r fsm.Reader, name string) string {
-	state, _ := r.Get(former, journalKey(name))
-	return string(state)
-}
+func journalState(r fsm.Reader, name string) string { return former.Value(r, journalKey(name)) }
 
 func setJournalState(tx *fsm.Tx, name, state string) {
 	if tx.Version() >= SinceAccountIDs && FormerPeer(tx, name) != "" {
-		tx.Put(former, journalKey(name), []byte(state))
+		former.Put(tx, journalKey(name), state)
 	}
 }
 
@@ -75,7 +76,7 @@ func RevokePeerUser(tx *fsm.Tx, name string) error {
 	switch h := HooksOf(tx.Modules()...); {
 	case !Exists(tx, name):
 		return h.deletePeerUser(tx, name, nil)
-	case isShelved(tx, name):
+	case shelved.Has(tx, name):
 		return h.deleteShelved(tx, name, nil)
 	}
 	return nil
@@ -115,28 +116,25 @@ func (h Hooks) vacate(tx *fsm.Tx, from, to string) error {
 }
 
 func handoverOf(r fsm.Reader, name string) (at int64, local bool) {
-	v, ok := r.Get(HandoverTable, []byte(name))
-	if !ok {
-		return 0, false
-	}
-	return int64(binary.BigEndian.Uint64(v)), len(v) > 8
+	row := HandoverTable.Value(r, name)
+	return row.At, row.Local != ""
 }
 
 func putHandover(tx *fsm.Tx, name string, at int64, local bool) {
 	if tx.Version() < SinceHandover || at == 0 {
 		return
 	}
-	value := binary.BigEndian.AppendUint64(nil, uint64(at))
+	row := handover{At: at}
 	if local {
-		value = append(value, 1)
+		row.Local = takenLocally
 	}
-	tx.Put(HandoverTable, []byte(name), value)
+	HandoverTable.Put(tx, name, row)
 }
 
 // copyHandover runs at a rename, which takes along the whole queue of the old JID, including stanzas for other accounts.
 func copyHandover(tx *fsm.Tx, from, to string) {
 	at, local := handoverOf(tx, from)
-	if Exists(tx, from) && isShelved(tx, from) {
+	if Exists(tx, from) && shelved.Has(tx, from) {
 		at, local = tx.Time().UnixNano(), true
 	}
 	other, otherLocal := handoverOf(tx, to)
@@ -147,7 +145,7 @@ func copyHandover(tx *fsm.Tx, from, to string) {
 // than the JID's present holder. It returns the zero time if the JID has had no other holder.
 func QueueCutoff(r fsm.Reader, name string) time.Time {
 	switch at, local := handoverOf(r, name); {
-	case (local || isShelved(r, name)) && Exists(r, name):
+	case (local || shelved.Has(r, name)) && Exists(r, name):
 		return time.Unix(0, math.MaxInt64)
 	case at != 0:
 		return time.Unix(0, at)
@@ -157,7 +155,5 @@ func QueueCutoff(r fsm.Reader, name string) time.Time {
 
 // HeldByPeer reports whether a JID's present or latest holder is a peer cluster's user.
 func HeldByPeer(r fsm.Reader, name string) bool {
-	transport, _ := r.Get(RemoteTable, []byte(name))
-	_, unlisted := r.Get(former, []byte(name))
-	return unlisted || string(transport) == PeerTransport
+	return former.Has(r, name) || RemoteTable.Value(r, name) == PeerTransport
 }

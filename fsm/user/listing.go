@@ -22,18 +22,21 @@ func ScanListings(r fsm.Reader, from string, fn func(Listing) bool) {
 
 // ScanListingsWithDuties is ScanListings that includes the accounts of duties.
 func ScanListingsWithDuties(r fsm.Reader, from string, fn func(Listing) bool) {
-	r.Scan(Table, nil, []byte(from), func(key, row []byte) bool { return fn(listingOf(key, row)) })
+	for name, row := range encodedRows.Range(r).From(from).All() {
+		if !fn(listingOf(name, row)) {
+			return
+		}
+	}
 }
 
 // GetListing is a cheaper Get. Without an account, it has only the name.
 func GetListing(r fsm.Reader, bare string) Listing {
-	row, _ := r.Get(Table, []byte(bare))
-	return listingOf([]byte(bare), row)
+	return listingOf(bare, encodedRows.Value(r, bare))
 }
 
-func listingOf(key, row []byte) Listing {
+func listingOf(name string, row []byte) Listing {
 	var u User
-	out := Listing{Name: string(key)}
+	out := Listing{Name: name}
 	fsm.EachField(Table, row, func(f fsm.Field) {
 		switch f.Number {
 		case imField:

@@ -20,7 +20,7 @@ func TestListingAgreesWithTheDecodedRow(t *testing.T) {
 		{Im: true, Duty: true},
 	} {
 		const name = "li@example.com"
-		u, got := userOf(name, row), listingOf([]byte(name), fsm.Encode(row))
+		u, got := userOf(name, row), listingOf(name, fsm.Encode(row))
 		want := Listing{u.Name, u.DisplayName, u.Email, u.Status(), u.Admin, u.HasPassword(), u.Duty}
 		if got != want || got.Active() != u.Active() {
 			t.Errorf("got %+v, want %+v", got, want)

@@ -10,10 +10,10 @@ import (
 // history of the finished renames, not that of the accounts.
 
 // messageNames records each finished rename of stored messages. It shares its ticks with names.
-var messageNames = fsm.NewTable[[]byte, []byte]("user.names-in-messages", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
+var messageNames = fsm.NewTable[tenureKey, *userpb.Tenure]("user.names-in-messages", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs)
 
 func recordRenamedMessages(tx *fsm.Tx, from, to string) {
-	tx.Save(messageNames, tenureKey(from, nextTick(tx)), &userpb.Tenure{RenamedTo: to})
+	messageNames.Put(tx, tenureKeyOf(from, nextTick(tx)), &userpb.Tenure{RenamedTo: to})
 }
 
 // FollowMessages returns the JID or alias that the stored messages which named a JID at a tick have after the renames

@@ -18,40 +18,36 @@ import (
 
 // Tables that track accounts moving between clusters.
 var (
-	MoveTable = fsm.NewTable[[]byte, []byte]("user.moves", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename) // bare JID → state of the account's ongoing move between clusters
-	departed  = fsm.NewTable[[]byte, []byte]("user.departed", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceRename)   // bare JID → name of the cluster that the account moved to
+	MoveTable = fsm.NewTable[string, *userpb.Move]("user.moves", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename)
+	departed  = fsm.NewTable[string, string]("user.departed", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceRename) // bare JID → name of the cluster that the account moved to
 )
 
 // Moving reports whether a JID is reserved because its account is being moved between clusters.
-func Moving(r fsm.Reader, name string) bool {
-	_, ok := r.Get(MoveTable, []byte(name))
-	return ok
-}
+func Moving(r fsm.Reader, name string) bool { return MoveTable.Has(r, name) }
 
 // Departing reports whether an account has left for a peer cluster but the move is not finished. The user's stored
 // messages must be forwarded to that cluster first. Until then, the outbound queue must not send anything to the JID.
-func Departing(r fsm.Reader, name string) bool {
-	var row userpb.Move
-	return fsm.Load(r, MoveTable, []byte(name), &row) && row.Departed
-}
+func Departing(r fsm.Reader, name string) bool { return MoveTable.Value(r, name).Departed }
 
 // MovedTo returns the name of the peer cluster to which a former local account was moved. It returns "" if the account
 // was not moved or no longer exists on any peer.
 func MovedTo(r fsm.Reader, name string) string {
-	peer, ok := r.Get(departed, []byte(name))
+	peer, ok := departed.Get(r, name)
 	if !ok || RemoteTransport(r, jid.MustParse(name)) == "" {
 		return ""
 	}
-	return string(peer)
+	return peer
 }
 
 // EndReason returns the message that explains to a user why their sessions are being closed.
 func EndReason(r fsm.Reader, name string, cause Cause) string {
-	var row userpb.Move
 	if p, ok := PendingRename(r, name); ok && p.From == name && !p.SetsAside() {
 		return "the account was renamed to " + p.To
-	} else if u, exists := Get(r, name); (u.Locked || !exists) && fsm.Load(r, MoveTable, []byte(name), &row) {
-		return "the account is being moved to the cluster " + row.Target + "; log in there in a moment"
+	}
+
+	u, exists := Get(r, name)
+	if move, moving := MoveTable.Get(r, name); moving && (u.Locked || !exists) {
+		return "the account is being moved to the cluster " + move.Target + "; log in there in a moment"
 	}
 	return cause.String()
 }
@@ -76,7 +72,7 @@ func BeginMove(tx *fsm.Tx, name, target string) error {
 	if !MessagesSettled(tx, name) || VacatedBy(tx, name) != "" { // the directory has yet to list the account, which evicts the deleted one
 		return fault.New(fault.Unavailable, "move.start", name, "the messages under "+name+" are still being renamed or purged; try again shortly")
 	}
-	tx.Save(MoveTable, []byte(name), &userpb.Move{Target: target})
+	MoveTable.Put(tx, name, &userpb.Move{Target: target})
 	return nil
 }
 
@@ -87,21 +83,20 @@ func BeginMove(tx *fsm.Tx, name, target string) error {
 //
 // If the account left this cluster, pass the name of its new cluster as the last argument. Otherwise pass "".
 func EndMove(tx *fsm.Tx, name, movedTo string) {
-	tx.Delete(MoveTable, []byte(name))
+	MoveTable.Delete(tx, name)
 	SetArrival(tx, name, NotArriving)
-	var row userpb.UserRow
-	if fsm.Load(tx, Table, []byte(name), &row) {
+	if row, ok := Table.Get(tx, name); ok {
 		if row.Locked {
 			row.Locked = false
-			Hooks{}.save(tx, name, &row, 0, "")
+			Hooks{}.save(tx, name, row, 0, "")
 		}
 		return
 	}
-	if _, deleted := tx.Get(TombstoneTable, []byte(name)); !deleted {
+	if !TombstoneTable.Has(tx, name) {
 		putTombstone(tx, name, keepQueueTombstone)
 	}
 	if movedTo != "" {
-		tx.Put(departed, []byte(name), []byte(movedTo))
+		departed.Put(tx, name, movedTo)
 	}
 }
 
@@ -147,29 +142,29 @@ func (h Hooks) admit(tx *fsm.Tx, admit *userpb.Admit) error {
 	}
 	body := &userpb.Create{Name: name, Im: in.Im, Presence: in.Presence, DisplayName: in.DisplayName, Email: in.Email,
 		Sha256: decodeVerifier(in.Sha256).encode(), Sha1: decodeVerifier(in.Sha1).encode()}
-	var row userpb.UserRow
-	if !fsm.Load(tx, Table, []byte(name), &row) || !row.Locked {
+	row := Table.Value(tx, name)
+	if !row.Locked {
 		if err := h.insert(tx, body); err != nil {
 			return err
 		}
-		fsm.Load(tx, Table, []byte(name), &row)
+		row = Table.Value(tx, name)
 		SetArrival(tx, name, Holding)
 		at, _ := handoverOf(tx, name)
 		putHandover(tx, name, at, false) // the outbound queue is this account's
 	}
 	row.Im, row.Presence, row.DisplayName, row.Email, row.Sha256, row.Sha1 = body.Im, body.Presence, body.DisplayName, body.Email, body.Sha256, body.Sha1
-	setEmailOrigin(tx, &row, in.EmailOrigin)
+	setEmailOrigin(tx, row, in.EmailOrigin)
 	if tx.Version() >= SinceAccountIDs && len(in.Id) == idSize {
 		row.Id = in.Id
 	}
-	if err := checkTexts("move.account", &row, name); err != nil {
+	if err := checkTexts("move.account", row, name); err != nil {
 		return err
 	}
 	if err := checkVerifiers("move.account", name, row.Sha256, row.Sha1); err != nil {
 		return err
 	}
 	row.Locked = true
-	Hooks{}.save(tx, name, &row, 0, "")
+	Hooks{}.save(tx, name, row, 0, "")
 	return nil
 }
 
@@ -187,24 +182,24 @@ func (h Hooks) depart(tx *fsm.Tx, e *log.Entry, body *userpb.Delete) error {
 	if err != nil {
 		return err
 	}
-	var move userpb.Move
-	if !row.Locked || !fsm.Load(tx, MoveTable, []byte(body.Name), &move) {
+	move, ok := MoveTable.Get(tx, body.Name)
+	if !row.Locked || !ok {
 		return fault.New(fault.Stale, "user.depart", body.Name, "the account is not locked for a move")
 	}
 	if err := run(tx, body.Name, h.Depart); err != nil {
 		return err
 	}
-	tx.Delete(Table, []byte(body.Name))
+	Table.Delete(tx, body.Name)
 	addCount(tx, jid.MustParse(body.Name).Domain, -1)
 	cluster.Unassign(tx, body.Name)
 	config.RemoveUser(tx, body.Name)
-	if tx.Version() >= SinceHandover && isShelved(tx, body.Name) { // the JID stays with this account, so the other one's rights cannot return
-		tx.Delete(shelved, []byte(body.Name))
+	if tx.Version() >= SinceHandover && shelved.Has(tx, body.Name) { // the JID stays with this account, so the other one's rights cannot return
+		shelved.Delete(tx, body.Name)
 		if err := h.deleteShelved(tx, body.Name, nil); err != nil {
 			return err
 		}
 	}
 	move.Departed = true
-	tx.Save(MoveTable, []byte(body.Name), &move)
+	MoveTable.Put(tx, body.Name, move)
 	return nil
 }

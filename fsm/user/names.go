@@ -3,6 +3,7 @@ package user
 import (
 	"crypto/sha256"
 	"encoding/binary"
+	"iter"
 	"time"
 
 	"muster/fsm"
@@ -17,7 +18,20 @@ const SinceAccountIDs log.ClusterVersion = 7
 
 // names records how each local or peer account has left each of its JIDs. A tick is a time in Unix nanoseconds, raised
 // where necessary to order the rows. The empty key holds the latest tick.
-var names = fsm.NewTable[[]byte, []byte]("user.names", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs) // ReleaseKey, tick → Tenure
+var (
+	names      = fsm.NewTable[[]byte, []byte]("user.names", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(SinceAccountIDs)
+	tenures    = names.As[tenureKey, *userpb.Tenure]()
+	latestTick = names.As[fsm.None, uint64]()
+)
+
+type tenureKey struct {
+	JID  [16]byte // ReleaseKey
+	Tick uint64
+}
+
+func tenureKeyOf(name string, tick uint64) tenureKey {
+	return tenureKey{[16]byte(ReleaseKey(name)), tick}
+}
 
 // ID identifies an account: idSize bytes that no other account has.
 type ID string
@@ -55,16 +69,6 @@ type tenure struct {
 	tick uint64
 }
 
-func decodeTenure(name string, key, value []byte) tenure {
-	t := tenure{new(userpb.Tenure), name, binary.BigEndian.Uint64(key[len(key)-8:])}
-	fsm.Decode(names, value, t.Tenure)
-	return t
-}
-
-func tenureKey(name string, tick uint64) []byte {
-	return binary.BigEndian.AppendUint64(ReleaseKey(name), tick)
-}
-
 // next returns the JID that the account got: its new one, or its alias.
 func (t tenure) next() string {
 	if t.RenamedTo != "" {
@@ -73,43 +77,46 @@ func (t tenure) next() string {
 	return Alias(t.name, ID(t.Account))
 }
 
-// eachTenure calls fn for the ended tenures of a JID, latest first, until it returns false.
-func eachTenure(r fsm.Reader, name string, fn func(tenure) bool) {
-	r.ScanBack(names, ReleaseKey(name), nil, func(k, v []byte) bool { return fn(decodeTenure(name, k, v)) })
+// tenuresOf iterates over the ended tenures of a JID, latest first.
+func tenuresOf(r fsm.Reader, name string) iter.Seq[tenure] {
+	return func(yield func(tenure) bool) {
+		for key, row := range tenures.Range(r).Under([16]byte(ReleaseKey(name))).Backward().All() {
+			if !yield(tenure{row, name, key.Tick}) {
+				return
+			}
+		}
+	}
 }
 
 // lastTenure returns the JID's latest row in names. Its Tenure is nil if there is none.
-func lastTenure(r fsm.Reader, name string) (last tenure) {
-	eachTenure(r, name, func(t tenure) bool { last = t; return false })
-	return last
+func lastTenure(r fsm.Reader, name string) tenure {
+	for t := range tenuresOf(r, name) {
+		return t
+	}
+	return tenure{}
 }
 
 // Tick returns the present place in the history of names, for Follow.
-func Tick(r fsm.Reader) uint64 {
-	if v, ok := r.Get(names, nil); ok {
-		return binary.BigEndian.Uint64(v)
-	}
-	return 0
-}
+func Tick(r fsm.Reader) uint64 { return latestTick.Value(r, fsm.None{}) }
 
 // endTenure records that an account leaves a JID.
 func endTenure(tx *fsm.Tx, name string, row *userpb.Tenure) {
 	if tx.Version() < SinceAccountIDs {
 		return
 	}
-	tx.Save(names, tenureKey(name, nextTick(tx)), row)
+	tenures.Put(tx, tenureKeyOf(name, nextTick(tx)), row)
 }
 
 func nextTick(tx *fsm.Tx) uint64 {
 	tick := max(uint64(tx.Time().UnixNano()), Tick(tx)+1)
-	tx.Put(names, nil, binary.BigEndian.AppendUint64(nil, tick))
+	latestTick.Put(tx, fsm.None{}, tick)
 	return tick
 }
 
 // Follow returns the present JID or alias of the account that had a JID at a tick.
-func Follow(r fsm.Reader, name string, tick uint64) string { return follow(r, names, name, tick) }
+func Follow(r fsm.Reader, name string, tick uint64) string { return follow(r, tenures, name, tick) }
 
-func follow(r fsm.Reader, history fsm.AnyTable, name string, tick uint64) string {
+func follow(r fsm.Reader, history *fsm.Table[tenureKey, *userpb.Tenure], name string, tick uint64) string {
 	for {
 		ended := tenureAt(r, history, name, tick)
 		if ended.Tenure == nil {
@@ -121,7 +128,7 @@ func follow(r fsm.Reader, history fsm.AnyTable, name string, tick uint64) string
 
 // AccountAt returns the ID of the local account that had a JID at a tick, even if it is erased; "" if there was none.
 func AccountAt(r fsm.Reader, name string, tick uint64) ID {
-	ended := tenureAt(r, names, name, tick)
+	ended := tenureAt(r, tenures, name, tick)
 	switch {
 	case ended.GetRenamedTo() != "":
 		return AccountAt(r, ended.RenamedTo, ended.tick)
@@ -136,36 +143,37 @@ func AccountAt(r fsm.Reader, name string, tick uint64) ID {
 }
 
 // tenureAt returns the row that ends a JID's tenure at a tick. Its Tenure is nil if that has not ended.
-func tenureAt(r fsm.Reader, history fsm.AnyTable, name string, tick uint64) (ended tenure) {
-	r.Scan(history, ReleaseKey(name), tenureKey(name, tick+1), func(k, v []byte) bool {
-		ended = decodeTenure(name, k, v)
-		return false
-	})
-	return ended
+func tenureAt(r fsm.Reader, history *fsm.Table[tenureKey, *userpb.Tenure], name string, tick uint64) tenure {
+	from := tenureKeyOf(name, tick+1)
+	for key, row := range history.Range(r).Under(from.JID).From(from).All() {
+		return tenure{row, name, key.Tick}
+	}
+	return tenure{}
 }
 
 // PreviousHolder reports whether a JID has belonged to an account other than its present one, if any. It returns the
 // present JID of the latest such account, or "" if that was deleted or is hidden by a duplicate.
 func PreviousHolder(r fsm.Reader, name string) (renamedTo string, found bool) {
-	eachTenure(r, name, func(t tenure) bool {
-		now := Follow(r, t.next(), t.tick)
-		if found = now != name; found && !IsStandIn(now) {
-			renamedTo = now
+	for t := range tenuresOf(r, name) {
+		switch now := Follow(r, t.next(), t.tick); {
+		case now == name:
+		case IsStandIn(now):
+			return "", true
+		default:
+			return now, true
 		}
-		return !found
-	})
-	return renamedTo, found
+	}
+	return "", false
 }
 
 // LastLeft returns when an account last left a JID, or the zero time. If before is not zero, later times are ignored.
-func LastLeft(r fsm.Reader, name string, before time.Time) (left time.Time) {
-	eachTenure(r, name, func(t tenure) bool {
+func LastLeft(r fsm.Reader, name string, before time.Time) time.Time {
+	for t := range tenuresOf(r, name) {
 		if at := time.Unix(0, int64(t.tick)); before.IsZero() || at.Before(before) {
-			left = at
+			return at
 		}
-		return left.IsZero()
-	})
-	return left
+	}
+	return time.Time{}
 }
 
 // LeftByRename reports whether a local JID's last holder was renamed, so that the JID names no account, not even a deleted one.
@@ -177,12 +185,11 @@ func LeftByRename(r fsm.Reader, name string) bool {
 // Predecessors calls fn for the accounts that were deleted under a JID, latest first, with the alias that each got and
 // its present JID or alias. It omits the one that VacatedBy returns.
 func Predecessors(r fsm.Reader, name string, fn func(alias, present string)) {
-	eachTenure(r, name, func(t tenure) bool {
+	for t := range tenuresOf(r, name) {
 		if t.RenamedTo == "" && !t.Vacant {
 			fn(t.next(), Follow(r, t.next(), t.tick))
 		}
-		return true
-	})
+	}
 }
 
 // VacatedBy returns the ID of the deleted account that stored messages still name by a JID, or "".

@@ -29,7 +29,7 @@ var Intradomain = config.String("sipfederation.intradomain", "", checkIntradomai
 // ArrivalTable lists the users who still need a roster after migrating here from a SIP server that shares their IM
 // domain. The module feature/federation/sipfederation/state owns the table. It builds each missing roster from the
 // rosters of the user's contacts.
-var ArrivalTable = fsm.NewTable[[]byte, []byte]("sipfederation.arrivals", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs) // keyed by bare JID; the values are empty
+var ArrivalTable = fsm.NewTable[string, fsm.None]("sipfederation.arrivals", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs)
 
 var errRoutesDeleted = fault.Declare("user.deleted-in-partitioned-domain", fault.NotAcceptable, "basic routing would take the JID of the deleted user %s; restore or purge the domain's deleted users first")
 
@@ -84,6 +84,6 @@ func RoutedByDefault(r fsm.Reader, j jid.JID) bool {
 // RemoteTable.
 func recordArrival(tx *fsm.Tx, j jid.JID) {
 	if transport := RemoteTransport(tx, j); transport == SIPTransport || transport == "" && slices.Contains(BasicDomains(tx), j.Domain) {
-		tx.Put(ArrivalTable, j.Append(nil), []byte{})
+		ArrivalTable.Add(tx, j.String())
 	}
 }

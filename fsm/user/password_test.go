@@ -49,7 +49,7 @@ func TestRowsOfMixedReleases(t *testing.T) {
 	r := rig(t)
 	e := user.PasswordEntryRetaining("alice@example.com", prepared(32), prepared(20), retained())
 	r.Must(user.CreateEntry(user.User{Name: "alice@example.com", IM: true}), e)
-	row, _ := r.M.Get(user.Table, []byte("alice@example.com"))
+	row, _ := user.Table.Bytes().Get(r.M, []byte("alice@example.com"))
 
 	old := firstRelease(t)
 	body, theirs := dynamicpb.NewMessage(old.ByName("Password")), dynamicpb.NewMessage(old.ByName("UserRow"))

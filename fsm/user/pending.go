@@ -15,7 +15,7 @@ import (
 // due when it is the first of both its JIDs.
 
 // RenameTable lists the pending renames, each under its old and its new JID.
-var RenameTable = fsm.NewTable[[]byte, []byte]("user.renames", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename)
+var RenameTable = fsm.NewTable[string, *userpb.Rename]("user.renames", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceRename)
 
 // Rename is a pending rename.
 type Rename struct {
@@ -63,13 +63,11 @@ func Destination(r fsm.Reader, name string) string {
 
 // PendingRenames returns the renames that are due, oldest first.
 func PendingRenames(r fsm.Reader) (all []Rename) {
-	r.Scan(RenameTable, nil, nil, func(k, v []byte) bool {
-		var row userpb.Rename
-		if fsm.Decode(RenameTable, v, &row); row.From == string(k) && isDue(r, &row) {
-			all = append(all, decodeRename(&row))
+	for name, row := range RenameTable.All(r) {
+		if row.From == name && isDue(r, row) {
+			all = append(all, decodeRename(row))
 		}
-		return true
-	})
+	}
 	slices.SortStableFunc(all, func(a, b Rename) int { return a.Time.Compare(b.Time) })
 	return all
 }
@@ -79,12 +77,10 @@ func decodeRename(row *userpb.Rename) Rename {
 }
 
 func pendingOf(r fsm.Reader, name string) []*userpb.Rename {
-	b, ok := r.Get(RenameTable, []byte(name))
+	first, ok := RenameTable.Get(r, name)
 	if !ok {
 		return nil
 	}
-	first := new(userpb.Rename)
-	fsm.Decode(RenameTable, b, first)
 	later := first.Later
 	first.Later = nil
 	return append([]*userpb.Rename{first}, later...)
@@ -92,11 +88,11 @@ func pendingOf(r fsm.Reader, name string) []*userpb.Rename {
 
 func savePending(tx *fsm.Tx, name string, all []*userpb.Rename) {
 	if len(all) == 0 {
-		tx.Delete(RenameTable, []byte(name))
+		RenameTable.Delete(tx, name)
 		return
 	}
 	all[0].Later = all[1:]
-	tx.Save(RenameTable, []byte(name), all[0])
+	RenameTable.Put(tx, name, all[0])
 	all[0].Later = nil
 }
 
@@ -157,12 +153,7 @@ func startNext(tx *fsm.Tx, name string) {
 // rename, an account deletion or a move between clusters. A user can be renamed only if both the old and the new JID
 // are free.
 func MessagesSettled(r fsm.Reader, name string) bool {
-	for _, t := range []fsm.AnyTable{RenameTable, TombstoneTable, ClosingTable, MoveTable} {
-		if _, busy := r.Get(t, []byte(name)); busy {
-			return false
-		}
-	}
-	return true
+	return !RenameTable.Has(r, name) && !TombstoneTable.Has(r, name) && !ClosingTable.Has(r, name) && !MoveTable.Has(r, name)
 }
 
 func checkNotRenaming(r fsm.Reader, op, name string) error {

@@ -1,7 +1,6 @@
 package user
 
 import (
-	"slices"
 	"time"
 
 	"muster/fsm"
@@ -14,22 +13,16 @@ var creationAhead = fsm.RedateObstacle("user-creation", "a user's creation is da
 // clusters and in PostgreSQL, so they can neither change nor stay ahead of new messages.
 func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
 	limit := now.UnixNano()
-	handedOver := func(name []byte) bool { at, _ := handoverOf(tx, string(name)); return at > limit }
-	var newer string
-	tx.Scan(Table, nil, nil, func(name, v []byte) bool {
-		var row userpb.UserRow
-		if fsm.Decode(Table, v, &row); row.Created > limit {
-			newer = string(name)
+	for name, row := range Table.All(tx) {
+		if row.Created > limit {
+			return false, tx.CannotRedate(creationAhead, name)
 		}
-		return newer == ""
-	})
-	switch {
-	case newer != "":
-		return false, tx.CannotRedate(creationAhead, newer)
-	case Tick(tx) > uint64(limit),
-		fsm.AnyRow(tx, RenameTable, func(r *userpb.Rename) bool { return r.Time > limit }),
-		fsm.AnyRow(tx, releases, func(r *userpb.Release) bool { return r.Settled > limit }),
-		slices.ContainsFunc(fsm.Keys(tx, HandoverTable, nil), handedOver):
+	}
+
+	if Tick(tx) > uint64(limit) ||
+		RenameTable.Range(tx).Any(func(r *userpb.Rename) bool { return r.Time > limit }) ||
+		releases.Range(tx).Any(func(r *userpb.Release) bool { return r.Settled > limit }) ||
+		HandoverTable.Range(tx).Any(func(h handover) bool { return h.At > limit }) {
 		return false, tx.CannotRedate(HolderChangeAhead)
 	}
 	return false, nil

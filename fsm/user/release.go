@@ -11,7 +11,7 @@ import (
 
 // An account releases its JID when it is deleted, evicted or renamed, or has moved to a peer cluster. Nodes apply the control
 // log and the message log independently, so a release records its position in both (docs/adr/0018-reused-jids.md).
-var releases = fsm.NewTable[[]byte, []byte]("user.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceHandover) // ReleaseKey → Release
+var releases = fsm.NewTable[[]byte, *userpb.Release]("user.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceHandover) // by ReleaseKey
 
 // MaxReleaseLag is how long after a release a lagging log can cause messages to be refused, delayed or hidden.
 // The data monitor stops a lagging node much earlier. Without a limit, a log that has lost entries in a forced recovery
@@ -36,12 +36,8 @@ func ReleaseKey(name string) []byte {
 
 // ReleaseOf returns the latest release of a JID.
 func ReleaseOf(r fsm.Reader, name string) Release {
-	b, ok := r.Get(releases, ReleaseKey(name))
-	if !ok {
-		return Release{}
-	}
-	var row userpb.Release
-	if fsm.Decode(releases, b, &row); row.Settled == 0 {
+	row := releases.Value(r, ReleaseKey(name))
+	if row.Settled == 0 {
 		return Release{Index: row.Index}
 	}
 	return Release{row.Index, time.Unix(0, row.Settled), row.MessageIndex}
@@ -70,7 +66,7 @@ func (rel Release) Lags(messages fsm.Reader, now time.Time) bool {
 
 func release(tx *fsm.Tx, name string) {
 	if tx.Version() >= SinceHandover {
-		tx.Save(releases, ReleaseKey(name), &userpb.Release{Index: tx.Index()})
+		releases.Put(tx, ReleaseKey(name), &userpb.Release{Index: tx.Index()})
 	}
 }
 
@@ -82,5 +78,5 @@ func settleRelease(tx *fsm.Tx, name string, index, messageIndex uint64) {
 	if u, ok := Get(tx, name); ok {
 		since = u.Created
 	}
-	tx.Save(releases, ReleaseKey(name), &userpb.Release{Index: index, Settled: tx.Time().UnixNano(), MessageIndex: messageIndex, Since: since.UnixNano()})
+	releases.Put(tx, ReleaseKey(name), &userpb.Release{Index: index, Settled: tx.Time().UnixNano(), MessageIndex: messageIndex, Since: since.UnixNano()})
 }

@@ -12,7 +12,7 @@ import (
 // RemoteTable lists the users who are in one of this cluster's IM domains but are hosted on another system, such as a
 // peer cluster. It maps each bare JID to the name of the transport that reaches the user. A listed JID never has a
 // local account.
-var RemoteTable = fsm.NewTable[[]byte, []byte]("user.remote", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceEpochs)
+var RemoteTable = fsm.NewTable[string, string]("user.remote", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SinceEpochs)
 
 // maxTransportName is the maximum length of a transport's name, in bytes.
 const maxTransportName = 64
@@ -30,18 +30,11 @@ func RemoteTransport(r fsm.Reader, j jid.JID) string {
 	if j.Local == "" {
 		return ""
 	}
-	name, _ := r.Get(RemoteTable, j.Bare().Append(nil))
-	return string(name)
+	return RemoteTable.Value(r, j.Bare().String())
 }
 
 // HasRemote reports whether any user in this cluster's IM domains is listed as hosted on another system.
-func HasRemote(r fsm.Reader) (found bool) {
-	r.Scan(RemoteTable, nil, nil, func(_, _ []byte) bool {
-		found = true
-		return false
-	})
-	return found
-}
+func HasRemote(r fsm.Reader) bool { return !RemoteTable.Range(r).Empty() }
 
 // IsLocal reports whether a JID belongs to this cluster. That is so if the cluster serves its domain and does not route
 // the JID to another system. The account need not exist.
@@ -66,12 +59,12 @@ func (h Hooks) setRemote(tx *fsm.Tx, body *userpb.SetRemote) error {
 	case Exists(tx, body.Name):
 		return fault.New(fault.Conflict, "user.remote", body.Name, "the JID has a local account")
 	}
-	tx.Put(RemoteTable, []byte(body.Name), []byte(body.Transport))
+	RemoteTable.Put(tx, body.Name, body.Transport)
 	return h.evict(tx, body.Name)
 }
 
 func clearRemote(tx *fsm.Tx, j jid.JID) {
 	if RemoteTransport(tx, j) != "" {
-		tx.Delete(RemoteTable, j.Append(nil))
+		RemoteTable.Delete(tx, j.String())
 	}
 }

@@ -1,7 +1,6 @@
 package user
 
 import (
-	"encoding/binary"
 	"slices"
 
 	"muster/fsm"
@@ -13,7 +12,7 @@ import (
 
 // renameCursors stores, for each peer cluster, the sequence number of its last user rename that this cluster has
 // applied.
-var renameCursors = fsm.NewTable[[]byte, []byte]("user.rename-cursors", fsm.Impersonal).Since(SinceRename) // peer cluster ID → sequence number of the last applied rename
+var renameCursors = fsm.NewTable[string, uint64]("user.rename-cursors", fsm.Impersonal).Since(SinceRename)
 
 // RemoteRename is the rename or the deletion of a peer cluster's user.
 type RemoteRename struct {
@@ -43,12 +42,7 @@ func RemoteRenamesEntry(peer string, renames []RemoteRename) *log.Entry {
 
 // RenameCursor returns the sequence number of the last user rename from the given peer cluster that this cluster has
 // applied.
-func RenameCursor(r fsm.Reader, peer string) uint64 {
-	if b, ok := r.Get(renameCursors, []byte(peer)); ok {
-		return binary.BigEndian.Uint64(b)
-	}
-	return 0
-}
+func RenameCursor(r fsm.Reader, peer string) uint64 { return renameCursors.Value(r, peer) }
 
 // IsAccountJID reports whether name is a normalized name@domain.
 func IsAccountJID(name string) bool {
@@ -68,21 +62,21 @@ func (h Hooks) remoteRenames(tx *fsm.Tx, body *userpb.RemoteRenames) error {
 		if err := h.unlist(tx, body.Peer, r); err != nil {
 			return err
 		}
-		tx.Put(renameCursors, []byte(body.Peer), binary.BigEndian.AppendUint64(nil, r.Index))
+		renameCursors.Put(tx, body.Peer, r.Index)
 	}
 	return nil
 }
 
 func (h Hooks) remoteRename(tx *fsm.Tx, r *userpb.Rename) (postponed bool, err error) {
 	fromAlias := IsReserved(tx, r.From)
-	switch shelved := Exists(tx, r.From) && isShelved(tx, r.From); {
-	case shelved && r.To == "":
+	switch isShelved := Exists(tx, r.From) && shelved.Has(tx, r.From); {
+	case isShelved && r.To == "":
 		return false, h.deleteShelved(tx, r.From, r)
-	case shelved:
+	case isShelved:
 		return false, h.followShelved(tx, r.From, r.To)
 	case !IsAccountJID(r.From) || Exists(tx, r.From) || IsReserved(tx, r.To):
 	case r.To == "" && fromAlias:
-		dropKept(tx, r.From)
+		kept.DeleteAll(tx, r.From)
 		return false, h.deleteContact(tx, r.From, nil)
 	case r.To == "":
 		return false, h.deletePeerUser(tx, r.From, r)
@@ -128,7 +122,7 @@ func (h Hooks) renameContact(tx *fsm.Tx, r *userpb.Rename) error {
 			return err
 		}
 	}
-	tx.Move(departed, []byte(r.From), []byte(r.To))
+	departed.Move(tx, r.From, r.To)
 	endTenure(tx, r.From, &userpb.Tenure{RenamedTo: r.To})
 	queueRename(tx, r.From, r.To, r.Contacts)
 	return nil

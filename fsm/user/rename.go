@@ -87,7 +87,7 @@ func (h Hooks) rename(tx *fsm.Tx, e *log.Entry, body *userpb.Rename) error {
 	if err := run(tx, from, h.Delete); err != nil {
 		return err
 	}
-	tx.Delete(Table, []byte(from))
+	Table.Delete(tx, from)
 	addCount(tx, jid.MustParse(from).Domain, -1)
 	queueRename(tx, from, to, nil)
 	return h.unshelve(tx, from)

@@ -45,7 +45,8 @@ func (m RestoredJIDs) Follow(later fsm.Reader, changes []fsm.Change) {
 // revoked is fsm.Module.Revoked. The account takes its later password, but no right that the restored state lacks.
 func revoked(h fsm.History, c fsm.Change) (r fsm.Revocation) {
 	if c.Table == DeletedTable && c.After == nil {
-		return revokedByPurge(h, decodeDeleted(string(c.Key), c.Before).User, c.Index)
+		row, _ := DeletedTable.Before(c)
+		return revokedByPurge(h, userOf(row.Name, row.Account), c.Index)
 	}
 
 	later, before, after, ok := DecodeChange(c)

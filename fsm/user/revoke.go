@@ -122,15 +122,15 @@ func (h Hooks) rotateSIP(tx *fsm.Tx, e *log.Entry, body *userpb.RotateSIP) error
 // handlers when the user loses a role other than administrator. It only increments the revocation counter Epochs.Role,
 // and does not run the UserRevoked hooks. It does nothing for an administrator, or before cluster version 5.
 func RevokeRole(tx *fsm.Tx, name string) error {
-	var row userpb.UserRow
 	if tx.Version() < SinceEpochs {
 		return nil
 	}
-	if !fsm.Load(tx, Table, []byte(name), &row) {
+	row, ok := Table.Get(tx, name)
+	if !ok {
 		return fault.New(fault.NotFound, "role.set", name, "no such user")
 	}
 	if !row.Admin {
-		Hooks{}.save(tx, name, &row, RightRole, "")
+		Hooks{}.save(tx, name, row, RightRole, "")
 	}
 	return nil
 }
@@ -151,7 +151,7 @@ func (h Hooks) save(tx *fsm.Tx, name string, row *userpb.UserRow, lost fsm.Right
 		row.RoleEpoch++
 	}
 	row.Revision = tx.Index()
-	tx.Save(Table, []byte(name), row)
+	Table.Put(tx, name, row)
 	h.revoke(tx, name, lost, keep)
 }
 

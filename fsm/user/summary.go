@@ -34,7 +34,7 @@ const (
 
 // Summarize is a cheaper Get, which skips the password verifiers and all other fields.
 func Summarize(r fsm.Reader, bare string) (s Summary, ok bool) {
-	row, ok := r.Get(Table, []byte(bare))
+	row, ok := encodedRows.Get(r, bare)
 	fsm.EachField(Table, row, func(f fsm.Field) {
 		switch f.Number {
 		case presenceField:
@@ -51,7 +51,7 @@ func Summarize(r fsm.Reader, bare string) (s Summary, ok bool) {
 // StatusOf is a cheaper Get and User.Status, for the path of every message.
 func StatusOf(r fsm.Reader, bare string) (_ Status, ok bool) {
 	var u User
-	row, ok := r.Get(Table, []byte(bare))
+	row, ok := encodedRows.Get(r, bare)
 	fsm.EachField(Table, row, func(f fsm.Field) {
 		switch f.Number {
 		case imField:
@@ -67,8 +67,8 @@ func StatusOf(r fsm.Reader, bare string) (_ Status, ok bool) {
 
 // ScanAccess is a cheaper Scan of all users. It sets Name, Revision, Directory, and what Status and HasPassword read.
 func ScanAccess(r fsm.Reader, fn func(User)) {
-	r.Scan(Table, nil, nil, func(key, row []byte) bool {
-		u, hasVerifier := User{Name: string(key)}, false
+	for name, row := range encodedRows.All(r) {
+		u, hasVerifier := User{Name: name}, false
 		fsm.EachField(Table, row, func(f fsm.Field) {
 			switch f.Number {
 			case imField:
@@ -87,13 +87,12 @@ func ScanAccess(r fsm.Reader, fn func(User)) {
 		})
 
 		if hasVerifier {
-			u = decode(u.Name, row)
+			u = userOf(name, Table.Decode(row))
 		}
 		if !u.Duty {
 			fn(u)
 		}
-		return true
-	})
+	}
 }
 
 // directoryIn decodes a userpb.Directory.

@@ -51,10 +51,9 @@ type Holder struct {
 // Holders returns the tenures of a JID since cluster version 7, latest first. The first one is open, and may have no account.
 func Holders(r fsm.Reader, name string) []Holder {
 	all := []Holder{{Tenure{firstTick, math.MaxInt64}, name}}
-	eachTenure(r, name, func(t tenure) bool {
+	for t := range tenuresOf(r, name) {
 		all[len(all)-1].From = t.tick
 		all = append(all, Holder{Tenure{firstTick, t.tick}, Follow(r, t.next(), t.tick)})
-		return true
-	})
+	}
 	return all
 }

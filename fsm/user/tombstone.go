@@ -1,8 +1,6 @@
 package user
 
 import (
-	"bytes"
-	"encoding/binary"
 	"time"
 
 	"muster/fsm"
@@ -13,10 +11,10 @@ import (
 // Accounts are stored in the control log, and messages in the separate message log. One log entry therefore cannot
 // delete both. Deleting an account leaves a tombstone: a record of the work that the message log's leader has yet to do.
 
-// Tables of tombstones. Their keys are JIDs or aliases, and their values begin with the log index of the deletion.
+// Tables of tombstones. Their keys are JIDs or aliases.
 var (
-	TombstoneTable = fsm.NewTable[[]byte, []byte]("user.tombstones", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs)  // a tombstoneKind follows
-	ClosingTable   = fsm.NewTable[[]byte, []byte]("user.closing", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // those with Tombstone.KeepMessages
+	TombstoneTable = fsm.NewTable[string, tombstoneRow]("user.tombstones", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceEpochs)
+	ClosingTable   = fsm.NewTable[string, tombstoneRow]("user.closing", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceAccountIDs) // those with Tombstone.KeepMessages, all plain
 )
 
 // Tombstone marks a deleted user whose JID is not fenced yet, whose federated subscriptions are not cancelled, and whose
@@ -32,7 +30,11 @@ type Tombstone struct {
 	MessageIndex uint64 // for PurgedEntry: the message log's index after the purge
 }
 
-// tombstoneKind is the end of a value in TombstoneTable.
+type tombstoneRow struct {
+	Index uint64 // of the deletion
+	Kind  tombstoneKind
+}
+
 type tombstoneKind string
 
 const (
@@ -42,60 +44,58 @@ const (
 )
 
 func putTombstone(tx *fsm.Tx, name string, kind tombstoneKind) {
-	tx.Put(TombstoneTable, []byte(name), append(binary.BigEndian.AppendUint64(nil, tx.Index()), kind...))
+	TombstoneTable.Put(tx, name, tombstoneRow{tx.Index(), kind})
 	release(tx, name)
 }
 
 func putClosing(tx *fsm.Tx, name string) {
-	tx.Put(ClosingTable, []byte(name), binary.BigEndian.AppendUint64(nil, tx.Index()))
+	ClosingTable.Put(tx, name, tombstoneRow{Index: tx.Index()})
 	release(tx, name)
 }
 
 // moveTombstone runs when a rename of a JID's messages is queued.
 func moveTombstone(tx *fsm.Tx, from, to string) {
-	if v, ok := tx.Get(TombstoneTable, []byte(from)); ok && tx.Version() >= SinceAccountIDs {
-		tx.Put(ClosingTable, []byte(from), bytes.Clone(v[:8]))
-		tx.Move(TombstoneTable, []byte(from), []byte(to))
+	if row, ok := TombstoneTable.Get(tx, from); ok && tx.Version() >= SinceAccountIDs {
+		ClosingTable.Put(tx, from, tombstoneRow{Index: row.Index})
+		TombstoneTable.Move(tx, from, to)
 	}
 }
 
 // Tombstones lists up to limit tombstones, those with KeepMessages first.
 func Tombstones(r fsm.Reader, limit int) (all []Tombstone) {
-	for _, t := range []fsm.AnyTable{ClosingTable, TombstoneTable} {
-		r.Scan(t, nil, nil, func(k, v []byte) bool {
-			if kind := tombstoneKind(v[8:]); len(all) < limit {
-				all = append(all, Tombstone{Name: string(k), Index: binary.BigEndian.Uint64(v), KeepMessages: t == ClosingTable,
-					KeepQueue: kind == keepQueueTombstone, Final: kind == finalTombstone})
-			}
-			return len(all) < limit
-		})
+	for _, t := range []*fsm.Table[string, tombstoneRow]{ClosingTable, TombstoneTable} {
+		for name, row := range t.Range(r).Limit(limit - len(all)).All() {
+			all = append(all, Tombstone{Name: name, Index: row.Index, KeepMessages: t == ClosingTable,
+				KeepQueue: row.Kind == keepQueueTombstone, Final: row.Kind == finalTombstone})
+		}
 	}
 	return all
 }
 
 // purgedAt reports whether the record at an index has left a tombstone with Final.
 func purgedAt(r fsm.Reader, name string, index uint64) bool {
-	v, ok := r.Get(TombstoneTable, []byte(name))
-	return ok && binary.BigEndian.Uint64(v) == index && tombstoneKind(v[8:]) == finalTombstone
+	return TombstoneTable.Value(r, name) == tombstoneRow{index, finalTombstone}
 }
 
 // Purging reports whether a JID's queue may still hold offline messages of a deleted account.
 func Purging(r fsm.Reader, name string) bool {
-	v, ok := r.Get(TombstoneTable, []byte(name))
-	return ok && tombstoneKind(v[8:]) != keepQueueTombstone
+	row, ok := TombstoneTable.Get(r, name)
+	return ok && row.Kind != keepQueueTombstone
 }
 
-var federatedContacts = fsm.NewTable[[]byte, []byte]("user.federated-contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover) // JID with a tombstone, contact → empty
+type contactKey struct{ User, Contact string }
+
+var federatedContacts = fsm.NewTable[contactKey, fsm.None]("user.federated-contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(SinceHandover)
 
 // AddFederatedContact records, until the tombstone is removed, that a remote server has a subscription with a deleted user.
 func AddFederatedContact(tx *fsm.Tx, name, contact string) {
-	tx.Put(federatedContacts, fsm.Key(name, contact), nil)
+	federatedContacts.Add(tx, contactKey{name, contact})
 }
 
 // FederatedContacts returns the contacts that AddFederatedContact has recorded for a deleted user.
 func FederatedContacts(r fsm.Reader, name string) (all []string) {
-	for _, key := range fsm.Keys(r, federatedContacts, fsm.Prefix(name)) {
-		all = append(all, fsm.SplitKey(key)[1])
+	for key := range federatedContacts.Keys(r, name) {
+		all = append(all, key.Contact)
 	}
 	return all
 }
@@ -103,7 +103,7 @@ func FederatedContacts(r fsm.Reader, name string) (all []string) {
 // MessagesSince returns the creation time of an account whose JID still has a deleted account's messages, and otherwise
 // the zero time. That is possible only below cluster version 7.
 func MessagesSince(r fsm.Reader, name string) time.Time {
-	if _, ok := r.Get(TombstoneTable, []byte(name)); !ok {
+	if !TombstoneTable.Has(r, name) {
 		return time.Time{}
 	}
 	u, _ := Get(r, name)
@@ -118,13 +118,11 @@ func PurgedEntry(t Tombstone) *log.Entry {
 }
 
 func purged(tx *fsm.Tx, body *userpb.Purged) error {
-	for _, t := range []fsm.AnyTable{ClosingTable, TombstoneTable} {
-		if v, ok := tx.Get(t, []byte(body.Name)); ok && binary.BigEndian.Uint64(v) == body.Index {
-			tx.Delete(t, []byte(body.Name))
+	for _, t := range []*fsm.Table[string, tombstoneRow]{ClosingTable, TombstoneTable} {
+		if row, ok := t.Get(tx, body.Name); ok && row.Index == body.Index {
+			t.Delete(tx, body.Name)
 			settleRelease(tx, body.Name, body.Index, body.MessageIndex)
-			for _, key := range fsm.Keys(tx, federatedContacts, fsm.Prefix(body.Name)) {
-				tx.Delete(federatedContacts, key)
-			}
+			federatedContacts.DeleteAll(tx, body.Name)
 			break
 		}
 	}

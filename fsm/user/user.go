@@ -12,7 +12,6 @@
 package user
 
 import (
-	"encoding/binary"
 	"strings"
 	"time"
 	"unicode/utf8"
@@ -38,9 +37,12 @@ const (
 
 // Tables of this module.
 var (
-	Table      = fsm.NewTable[[]byte, []byte]("user.users", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // bare JID → user
-	countTable = fsm.NewTable[[]byte, []byte]("user.counts", fsm.Impersonal)                             // domain → number of users; the empty key holds the total
+	Table      = fsm.NewTable[string, *userpb.UserRow]("user.users", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // by bare JID
+	countTable = fsm.NewTable[string, uint64]("user.counts", fsm.Impersonal)                                      // domain → number of users; the empty key holds the total
 )
+
+// encodedRows is Table for the readers of single fields.
+var encodedRows = Table.As[string, []byte]()
 
 var errDomainHasDeleted = fault.Declare("user.deleted-in-domain", fault.Conflict, "the domain has deleted users who can still be restored; erase them first with muster user purge")
 
@@ -132,24 +134,21 @@ func text(s *string) *string {
 
 // Get returns a user by bare JID.
 func Get(r fsm.Reader, bare string) (User, bool) {
-	b, ok := r.Get(Table, []byte(bare))
+	row, ok := Table.Get(r, bare)
 	if !ok {
 		return User{}, false
 	}
-	return decode(bare, b), true
+	return userOf(bare, row), true
 }
 
 // Exists reports whether an account with the given bare JID exists, without decoding its row.
-func Exists(r fsm.Reader, bare string) bool {
-	_, ok := r.Get(Table, []byte(bare))
-	return ok
-}
+func Exists(r fsm.Reader, bare string) bool { return Table.Has(r, bare) }
 
 // Count returns the number of users. A duty is none.
-func Count(r fsm.Reader) int { return int(readCount(r, "")) }
+func Count(r fsm.Reader) int { return int(countTable.Value(r, "")) }
 
 // CountIn returns the number of users of a domain.
-func CountIn(r fsm.Reader, domain string) int { return int(readCount(r, domain)) }
+func CountIn(r fsm.Reader, domain string) int { return int(countTable.Value(r, domain)) }
 
 // Scan calls fn for each user whose JID has the given prefix, in JID order, until fn returns false. If the third
 // argument is not empty, Scan skips the JIDs that sort before it.
@@ -159,11 +158,11 @@ func Scan(r fsm.Reader, prefix, from string, fn func(User) bool) {
 
 // ScanWithDuties is Scan that includes the accounts of duties.
 func ScanWithDuties(r fsm.Reader, prefix, from string, fn func(User) bool) {
-	var start []byte
-	if from != "" {
-		start = []byte(from)
+	for name, row := range Table.Range(r).StartingWith(prefix).From(from).All() {
+		if !fn(userOf(name, row)) {
+			return
+		}
 	}
-	r.Scan(Table, []byte(prefix), start, func(k, v []byte) bool { return fn(decode(string(k), v)) })
 }
 
 // DecodeChange decodes a row change in the table of accounts. It returns the user's JID and the old and new account.
@@ -173,14 +172,12 @@ func DecodeChange(c fsm.Change) (name string, before, after *User, ok bool) {
 	if c.Table != Table {
 		return "", nil, nil, false
 	}
-	name = string(c.Key)
-	if c.Before != nil {
-		u := decode(name, c.Before)
-		before = &u
+	name = Table.KeyOf(c)
+	if row, ok := Table.Before(c); ok {
+		before = new(userOf(name, row))
 	}
-	if c.After != nil {
-		u := decode(name, c.After)
-		after = &u
+	if row, ok := Table.After(c); ok {
+		after = new(userOf(name, row))
 	}
 	return name, before, after, true
 }
@@ -188,7 +185,7 @@ func DecodeChange(c fsm.Change) (name string, before, after *User, ok bool) {
 // DomainInUse returns an error if the domain has users. Pass it to config.Module to prevent the removal of such a
 // domain. Deleted users are evicted, because their JIDs may now pass to the users of another server.
 func DomainInUse(tx *fsm.Tx, domain string) error {
-	if readCount(tx, domain) > 0 {
+	if countTable.Value(tx, domain) > 0 {
 		return fault.New(fault.Conflict, "domain.remove", domain, "the domain has users; delete them first")
 	}
 	if err := checkNoDutyIn(tx, domain); err != nil {
@@ -196,12 +193,11 @@ func DomainInUse(tx *fsm.Tx, domain string) error {
 	}
 
 	var deleted []string
-	ScanDeleted(tx, func(d Deleted) bool {
+	for d := range DeletedTable.Values(tx) {
 		if strings.HasSuffix(d.Name, "@"+domain) {
 			deleted = append(deleted, d.Name)
 		}
-		return true
-	})
+	}
 	if len(deleted) > 0 && tx.Version() < log.RemovableDomains {
 		return errDomainHasDeleted.New(domain)
 	}
@@ -215,29 +211,11 @@ func DomainInUse(tx *fsm.Tx, domain string) error {
 	return nil
 }
 
-func readCount(r fsm.Reader, domain string) uint64 {
-	b, ok := r.Get(countTable, []byte(domain))
-	if !ok {
-		return 0
-	}
-	return binary.BigEndian.Uint64(b)
-}
-
 func addCount(tx *fsm.Tx, domain string, delta int64) {
 	for _, key := range []string{"", domain} {
-		n := readCount(tx, key) + uint64(delta)
-		if n == 0 {
-			tx.Delete(countTable, []byte(key))
-		} else {
-			tx.Put(countTable, []byte(key), binary.BigEndian.AppendUint64(nil, n))
-		}
+		n := countTable.Value(tx, key) + uint64(delta)
+		countTable.PutOrDelete(tx, key, n, n != 0)
 	}
-}
-
-func decode(name string, b []byte) User {
-	var row userpb.UserRow
-	fsm.Decode(Table, b, &row)
-	return userOf(name, &row)
 }
 
 func userOf(name string, row *userpb.UserRow) User {
@@ -286,8 +264,7 @@ func (h Hooks) create(tx *fsm.Tx, body *userpb.Create) error {
 			return err
 		}
 	}
-	transport, _ := tx.Get(RemoteTable, []byte(body.Name))
-	duplicate := string(transport) == PeerTransport
+	duplicate := RemoteTable.Value(tx, body.Name) == PeerTransport
 	if err := h.insert(tx, body); err != nil {
 		return err
 	}
@@ -338,11 +315,11 @@ func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
 	if err := checkVerifiers("user.create", body.Name, body.Sha256, body.Sha1); err != nil {
 		return err
 	}
-	tx.Save(Table, []byte(body.Name), row)
+	Table.Put(tx, body.Name, row)
 	recordArrival(tx, j)
 	clearRemote(tx, j)
 	if tx.Version() >= SinceRename {
-		tx.Delete(departed, []byte(body.Name))
+		departed.Delete(tx, body.Name)
 	}
 	addCount(tx, j.Domain, 1)
 	cluster.AssignNew(tx, body.Name)
@@ -354,23 +331,19 @@ func (h Hooks) insert(tx *fsm.Tx, body *userpb.Create) error {
 //
 // It also returns 0 for accounts created before cluster version 5 (SinceEpochs). Identifiers for those accounts were
 // derived from the JID alone, and a nonzero number would change them.
-func Generation(r fsm.Reader, name string) uint64 {
-	var row userpb.UserRow
-	fsm.Load(r, Table, []byte(name), &row)
-	return row.Generation
-}
+func Generation(r fsm.Reader, name string) uint64 { return Table.Value(r, name).Generation }
 
 // load reads a user's row for an update. A log entry may state which revision of the row it expects (log.Entry.Expect).
 // If the row has changed since that revision, load fails with fault.Stale.
 func load(tx *fsm.Tx, e *log.Entry, name string) (*userpb.UserRow, error) {
-	var row userpb.UserRow
-	if !fsm.Load(tx, Table, []byte(name), &row) {
+	row, ok := Table.Get(tx, name)
+	if !ok {
 		return nil, fault.New(fault.NotFound, e.Kind.String(), name, "no such user")
 	}
 	if row.Duty {
 		return nil, ErrIsDuty.New(name, name)
 	}
-	return &row, fsm.CheckRevision(e, row.Revision)
+	return row, fsm.CheckRevision(e, row.Revision)
 }
 
 func (h Hooks) update(tx *fsm.Tx, e *log.Entry, body *userpb.Update) error {
