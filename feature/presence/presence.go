@@ -76,7 +76,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Parts.Lapsed = f.lapsed
 	reg.Parts.Presence = f
 	reg.OnReload(f.audience.forgetAll)
-	reg.OldOnCall(callAnswerProbe, f.answerRemoteProbe)
+	reg.OnCall(callAnswerProbe, router.Immediately(f.answerRemoteProbe))
 	reg.OnRow(f.rowChanged)
 	reg.Watch(rosterstate.Rosters, f.rosterChanged)
 	reg.Watch(company.Rosters, f.groupChanged)

@@ -182,7 +182,7 @@ func (f *Feature) reconsider(subject jid.JID) {
 }
 
 func (f *Feature) privacyChanged(ch fsm.Change) {
-	if subject, err := jid.Parse(string(ch.Key)); err == nil {
+	if subject, err := state.Owner(ch); err == nil {
 		f.audience.forget(subject)
 		f.reconsider(subject)
 		f.reconsiderNotice(subject)

@@ -6,6 +6,7 @@ import (
 	"muster/feature/contacts/blocking/reach"
 	rosterstate "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/presencestore"
 	"muster/router/stanza"
@@ -74,7 +75,7 @@ func probeRemote(c *router.Ctx, item rosterstate.Item) {
 }
 
 // callAnswerProbe asks a remote subscriber's actor to send it the presence of the user in the body.
-const callAnswerProbe = "presence.answer-probe"
+const callAnswerProbe rpc.Actor[string, rpc.None] = "presence.answer-probe"
 
 // delegateProbe has a remote subscriber's probe answered by the node that also sends it the changes. An answer from
 // another node could arrive after a newer change. It returns false if this actor has to answer.
@@ -85,18 +86,18 @@ func delegateProbe(c *router.Ctx, probe *stanza.Packet) bool {
 		return false
 	}
 
-	c.Call(probe.From, callAnswerProbe, c.User().Append(nil), func(*router.Ctx, []byte, error) {}) // transient, like the answer
+	c.Call(probe.From, callAnswerProbe, c.User().String(), func(*router.Ctx, rpc.None, error) {}) // transient, like the answer
 	return true
 }
 
-func (f *Feature) answerRemoteProbe(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	subject, err := jid.Parse(string(body))
+func (f *Feature) answerRemoteProbe(c *router.Ctx, name string) (rpc.None, error) {
+	subject, err := jid.Parse(name)
 	if err == nil {
 		f.approvals.mu.Lock()
 		defer f.approvals.mu.Unlock()
 		f.introduceApproved(subscription{subject, c.User()}, &approval{})
 	}
-	reply(nil, err)
+	return rpc.None{}, err
 }
 
 // Current returns the available presence or the notice of a user that a watcher may see now; subscribed is false if it may see none.

@@ -272,13 +272,13 @@ func renderList(l *state.PrivacyList) []byte {
 
 // privacyChanged applies a change of the lists, and pushes the name of each changed one (XEP-0016 section 2.6).
 func (f *Feature) privacyChanged(ch fsm.Change) {
-	owner, err := jid.Parse(string(ch.Key))
+	owner, err := state.Owner(ch)
 	if err != nil {
 		return
 	}
 	f.r.Active(owner, func(c *router.Ctx) {
 		f.reload(c)
-		before, after := state.DecodePrivacy(ch.Before), state.DecodePrivacy(ch.After)
+		before, after := state.DecodePrivacy(state.PrivacyTable.Before(ch)), state.DecodePrivacy(state.PrivacyTable.After(ch))
 		for _, side := range []*state.Privacy{after, before} {
 			for i := 0; side != nil && i < len(side.Lists); i++ {
 				name := side.Lists[i].Name

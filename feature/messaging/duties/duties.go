@@ -66,7 +66,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.AdvertiseWhile(f.InUse, router.Domain, namespace)
 	reg.Watch(state.Duties, f.tellMembers)
 
-	reg.OldOnCall(callNotify, f.takeNotification)
+	reg.OnCall(callNotify, f.takeNotification)
 	reg.Schedule(f.shiftsJob())
 	reg.Schedule(f.escalationJob())
 	return nil

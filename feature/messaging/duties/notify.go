@@ -4,11 +4,11 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/json"
 
 	"muster/feature/identity/duties/state"
 	message "muster/feature/messaging/message/state"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -16,7 +16,7 @@ import (
 // A duty tells its members of shifts and escalations in ordinary chat messages, which reach offline users, push
 // notifications and email like any other.
 
-const callNotify = "duties.notify"
+const callNotify rpc.Actor[notification, rpc.None] = "duties.notify"
 
 // event is what such a message says. The web chat translates it by this name.
 type event string
@@ -44,23 +44,16 @@ type notification struct {
 
 // notify returns once the message is committed or refused.
 func (f *Feature) notify(ctx context.Context, d state.Duty, n notification) error {
-	body, _ := json.Marshal(n) // texts
-	_, err := f.r.OldCall(ctx, d.JID, callNotify, body)
+	_, err := f.r.Call(ctx, d.JID, callNotify, n)
 	return err
 }
 
 // takeNotification runs in the duty's actor.
-func (f *Feature) takeNotification(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	var n notification
-	if err := json.Unmarshal(body, &n); err != nil {
-		reply(nil, err)
-		return
-	}
-
+func (f *Feature) takeNotification(c *router.Ctx, n notification, reply func(rpc.None, error)) {
 	occasion := "duty\x00" + n.Key + "\x00" + n.To
 	key := sha256.Sum256([]byte(occasion))
 	once := &message.Idempotency{Id: rand.Text(), Key: key[:16], Digest: key[16:]}
 	inner := stanza.NewBuilder("").TextElement("body", "", eventTexts[n.Event]).Leaf("bot", stanza.NSBot, "duty", string(n.Event)).Bytes()
 	p := stanza.WithInner(stanza.KindMessage, stanza.TypeChat, once.Id, c.User(), jid.MustParse(n.To), inner)
-	f.messages.PersistOnce(c, p, once, func(_ *router.Ctx, err error) { reply(nil, err) })
+	f.messages.PersistOnce(c, p, once, func(_ *router.Ctx, err error) { reply(rpc.None{}, err) })
 }

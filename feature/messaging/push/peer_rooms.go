@@ -10,6 +10,7 @@ import (
 	"muster/feature/messaging/push/web"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -24,6 +25,9 @@ const (
 	maxReport     = 256 << 10 // bytes after which a call takes no further message
 	maxBacklog    = 8 << 20   // bytes queued for one peer; further messages are not reported
 )
+
+// callRooms passes a peer's request on unchanged, so that the fields of a later release reach the nodes that know them.
+const callRooms rpc.Node[[]byte, rpc.None] = methodRooms
 
 // Peers is the link to peer clusters.
 type Peers interface {
@@ -67,7 +71,7 @@ type backlog struct {
 func (f *Feature) setupPeers(reg *router.Registry) {
 	f.backlogs.all = map[string]*backlog{}
 	f.peers.Handle(methodRooms, f.takeReports)
-	reg.OldOnCallNode(methodRooms, f.notifyReported)
+	reg.OnCallNode(callRooms, f.notifyReported)
 }
 
 // reportToPeers queues a message of a room on this node for the clusters of its members.
@@ -157,18 +161,18 @@ func (f *Feature) takeReports(ctx context.Context, peerID string, body []byte) (
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	f.r.OldCallNodes(ctx, methodRooms, body)
+	f.r.CallNodes(ctx, callRooms, body)
 	return nil, nil
 }
 
-func (f *Feature) notifyReported(body []byte) []byte {
+func (f *Feature) notifyReported(body []byte) rpc.None {
 	all, _ := decodeReports(body) // takeReports has validated it
 	for _, r := range all {
 		r.time, r.mentions = time.Now(), mention.Parse(r.p, nil)
 		f.reports.add(r)
 		f.notifyOf(r)
 	}
-	return nil
+	return rpc.None{}
 }
 
 func (f *Feature) notifyOf(r report) {

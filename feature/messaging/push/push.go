@@ -40,6 +40,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -115,8 +116,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	for _, scope := range []router.Scope{router.Account, router.Domain} { // some clients look only at the domain
 		reg.Advertise(scope, stanza.NSPush)
 	}
-	reg.OldOnCallNode(askAsleep, f.asleepHere)
-	reg.OldOnCallNode(askReply, f.takeReply)
+	reg.OnCallNode(askAsleep, f.asleepHere)
+	reg.OnCallNode(askReply, f.takeReply)
 	reg.Parts.DomainReply = f.forwardReply
 	reg.Pipeline.Intercept.Add(f.answered)
 	f.setupPeers(reg)
@@ -333,23 +334,42 @@ func (f *Feature) wake(c *router.Ctx, s state.Service, at *router.Attached, n al
 	})
 }
 
-const askAsleep = "push.asleep"
+const askAsleep rpc.Node[sessionID, isAsleep] = "push.asleep"
+
+// sessionID is sent big-endian.
+type sessionID uint64
+
+func (id *sessionID) EncodeRPC() []byte { return binary.BigEndian.AppendUint64(nil, uint64(*id)) }
+
+func (id *sessionID) DecodeRPC(body []byte) error {
+	_, err := binary.Decode(body, binary.BigEndian, id)
+	return err
+}
+
+// isAsleep is sent as one byte if it is true, and otherwise as none.
+type isAsleep bool
+
+func (a *isAsleep) EncodeRPC() []byte {
+	if *a {
+		return []byte{1}
+	}
+	return nil
+}
+
+func (a *isAsleep) DecodeRPC(body []byte) error {
+	*a = len(body) > 0
+	return nil
+}
 
 // asleep reports whether a session is disconnected or inactive, or its node does not respond.
 func (f *Feature) asleep(ctx context.Context, node uint32, session uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := f.r.OldCallNode(ctx, node, askAsleep, binary.BigEndian.AppendUint64(nil, session))
-	return err != nil || len(answer) > 0
+	answer, err := f.r.CallNode(ctx, node, askAsleep, sessionID(session))
+	return err != nil || bool(answer)
 }
 
-// asleepHere answers whether a client of this node gets what it is sent: nothing if it does.
-func (f *Feature) asleepHere(body []byte) []byte {
-	if len(body) == 8 && !f.r.Asleep(binary.BigEndian.Uint64(body)) {
-		return nil
-	}
-	return []byte{1}
-}
+func (f *Feature) asleepHere(id sessionID) isAsleep { return isAsleep(f.r.Asleep(uint64(id))) }
 
 // line is what is under way to a service of the user.
 type line struct {

@@ -11,6 +11,7 @@ import (
 	"muster/feature/messaging/push/alert"
 	"muster/feature/messaging/push/state"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -18,8 +19,9 @@ import (
 // Held notifications exist only in the home node's memory. A node that may have become a user's home node therefore
 // submits the messages of the last alert.Window again. The gate ignores those that this node has had.
 
+const askReplay rpc.Node[rpc.None, rpc.None] = "push.replay"
+
 const (
-	askReplay   = "push.replay"
 	replayDelay = time.Second // combines the steps of a fallback
 	replayPause = 4           // times the duration of a replay, before the next
 	maxRetained = 8 << 20     // bytes of peers' reports that are retained for a replay
@@ -83,7 +85,10 @@ func (f *Feature) setupReplay(reg *router.Registry) {
 	}
 	reg.OnReload(request)
 	reg.OnRehome(request)
-	reg.OldOnCallNode(askReplay, func([]byte) []byte { request(); return nil })
+	reg.OnCallNode(askReplay, func(rpc.None) rpc.None {
+		request()
+		return rpc.None{}
+	})
 	reg.OnBind(f.replayJoined)
 	reg.OnStop(func(context.Context) {
 		mu.Lock()
@@ -98,7 +103,7 @@ func (f *Feature) handOver(user jid.JID) {
 	if home, ok := f.r.HomeOf(user); ok {
 		ctx, cancel := context.WithTimeout(context.Background(), askTime)
 		defer cancel()
-		_, _ = f.r.OldCallNode(ctx, home.Node, askReplay, nil) // if that node is down, its successor replays
+		_, _ = f.r.CallNode(ctx, home.Node, askReplay, rpc.None{}) // if that node is down, its successor replays
 	}
 }
 

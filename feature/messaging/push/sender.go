@@ -10,6 +10,7 @@ import (
 	"muster/feature/messaging/push/state"
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -20,10 +21,19 @@ import (
 var tellsRecipient = config.Bool("push.tell_recipient", false, config.Cluster,
 	"Send push notifications from the user's JID instead of the domain, which reveals the JID to the push service.")
 
-const (
-	askReply      = "push.reply"
-	maxForwarding = 1024 // replies in transit to other nodes; further ones are dropped, and their requests time out
-)
+const maxForwarding = 1024 // replies in transit to other nodes; further ones are dropped, and their requests time out
+
+const askReply rpc.Node[forwarded, rpc.None] = "push.reply"
+
+// forwarded is a push service's reply, which is sent in the binary form of stanzas.
+type forwarded struct{ *stanza.Packet }
+
+func (p *forwarded) EncodeRPC() []byte { return stanza.AppendBinary(nil, p.Packet) }
+
+func (p *forwarded) DecodeRPC(body []byte) (err error) {
+	p.Packet, err = stanza.DecodeBinary(body)
+	return err
+}
 
 // request is a notification sent from the domain that awaits its reply.
 type request struct {
@@ -58,26 +68,22 @@ func (f *Feature) forwardReply(p *stanza.Packet) {
 		f.forwarding.Add(-1)
 		return
 	}
-	body := stanza.AppendBinary(nil, p)
+	reply := forwarded{p.Clone()}
 	go func() {
 		defer f.forwarding.Add(-1)
 		ctx, cancel := context.WithTimeout(context.Background(), askTime)
 		defer cancel()
-		_, _ = f.r.OldCallNode(ctx, uint32(node), askReply, body) // on failure the request times out
+		_, _ = f.r.CallNode(ctx, uint32(node), askReply, reply) // on failure the request times out
 	}()
 }
 
 // takeReply answers askReply.
-func (f *Feature) takeReply(body []byte) []byte {
-	p, err := stanza.DecodeBinary(body)
-	if err != nil {
-		return nil
-	}
+func (f *Feature) takeReply(p forwarded) rpc.None {
 	if v, ok := f.requests.LoadAndDelete(p.ID); ok {
 		q := v.(request)
 		reply := p.Clone()
 		reply.To, reply.ID = q.user, idOf(q.service)
 		f.r.Active(q.user, func(c *router.Ctx) { f.answered(c, reply) })
 	}
-	return nil
+	return rpc.None{}
 }

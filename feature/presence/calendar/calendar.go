@@ -120,7 +120,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.vault = reg.Env().Secrets
 	f.router = reg.Router()
 	reg.Schedule(router.Job{Name: "calendar", Run: f.follow, Wake: f.wake, Tables: []fsm.AnyTable{user.Table, state.Table, config.SettingTable}, OwnAlarm: true})
-	reg.OldOnCallNode(askWatch, f.answerWatch)
+	reg.OnCallNode(askWatch, f.answerWatch)
 	reg.Watch(cluster.SecretTable, func(c fsm.Change) {
 		if string(c.Key) == SecretName {
 			f.secret.Store(true)

@@ -2,7 +2,6 @@ package calendar
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"strings"
@@ -18,6 +17,7 @@ import (
 	"muster/internal/model/freebusy"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
+	"muster/internal/rpc"
 	"muster/monitor"
 	"muster/router/secret"
 )
@@ -62,8 +62,9 @@ func (f *Feature) choose(ctx context.Context, off bool) (*Done, error) {
 	return &Done{operation.Sentence{Text: textCalendarOwnOn.Text()}}, nil
 }
 
+const askWatch rpc.Node[rpc.None, *Status] = "calendar.watch"
+
 const (
-	askWatch = "calendar.watch"
 	askTime  = 3 * time.Second // for nodes to say which of them reads
 	examples = 20              // mailboxes with problems that a status lists
 )
@@ -179,13 +180,12 @@ func (f *Feature) now() *known {
 }
 
 // answerWatch tells another node, if this one reads.
-func (f *Feature) answerWatch([]byte) []byte {
+func (f *Feature) answerWatch(rpc.None) *Status {
 	s := f.now()
 	if s == nil {
 		return nil
 	}
-	out, _ := json.Marshal(s.Status) // texts, times and numbers
-	return out
+	return &s.Status
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
@@ -194,10 +194,9 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.router.OldCallNodes(ctx, askWatch, nil) { // order: one of them reads
-		var s Status
-		if len(answer) > 0 && json.Unmarshal(answer, &s) == nil {
-			return &s, nil
+	for _, s := range f.router.CallNodes(ctx, askWatch, rpc.None{}) { // order: one of them reads
+		if s != nil {
+			return s, nil
 		}
 	}
 	return &Status{Text: textCalendarNoNode.Text(), Mailboxes: []Mailbox{}}, nil

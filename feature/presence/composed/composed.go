@@ -120,7 +120,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(blocking.Lists, f.rulesChanged)
 	reg.OnWalls(f.wallsChanged)
 	reg.OnRevoke(f.revoked)
-	reg.OldOnCall(askPublish, f.published)
+	reg.OnCall(askPublish, router.Immediately(f.published))
 	f.watchDuties(reg)
 	return nil
 }

@@ -17,6 +17,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/internal/sip/pidf"
 	"muster/router"
 	"muster/router/presencestore"
@@ -25,7 +26,7 @@ import (
 // maxInputs bounds what is published for one user: a line each on a shared desk, and some soft phones.
 const maxInputs = 32
 
-const askPublish = "composed.publish"
+const askPublish rpc.Actor[change, rpc.None] = "composed.publish"
 
 // change is what a user's home is asked to do. Whoever asks has chosen id and tag, so that it may be asked twice.
 type change struct {
@@ -168,22 +169,18 @@ func hashOfSet(prefix string, set []string) string {
 // ask has a user's home make a change.
 func (f *Feature) ask(ctx context.Context, u jid.JID, c change) error {
 	c.Input.State, c.Input.OutOfOffice = rank(c.Input.Kind, c.Input.State), c.Input.state() == OutOfOffice
-	body, err := json.Marshal(c)
-	if err != nil {
-		return fault.Wrap(err, fault.Internal, "presence.publish", u.String())
+	for _, t := range []time.Time{c.Until, c.Input.Since, c.Input.Ends} {
+		if _, err := t.MarshalJSON(); err != nil { // JSON lacks the years after 9999, so the call would panic
+			return fault.Wrap(err, fault.Internal, "presence.publish", u.String())
+		}
 	}
-	_, err = f.router.OldCall(ctx, u, askPublish, body)
+	_, err := f.router.Call(ctx, u, askPublish, c)
 	return err
 }
 
 // published makes a change in the user's actor.
-func (f *Feature) published(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	var ch change
-	if err := json.Unmarshal(body, &ch); err != nil {
-		reply(nil, fault.Wrap(err, fault.BadRequest, "presence.publish", c.User().String()))
-		return
-	}
-	reply(nil, f.write(c.User(), ch))
+func (f *Feature) published(c *router.Ctx, ch change) (rpc.None, error) {
+	return rpc.None{}, f.write(c.User(), ch)
 }
 
 func (f *Feature) write(u jid.JID, c change) error {

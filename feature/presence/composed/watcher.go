@@ -67,7 +67,7 @@ func presenceIn(d *pidf.Document) Presence {
 }
 
 func (f *Feature) rulesChanged(c fsm.Change) {
-	if u, err := jid.Parse(fsm.SplitKey(c.Key)[0]); err == nil {
+	if u, err := blocking.Owner(c); err == nil {
 		f.lookIfWatched(u)
 	}
 }

@@ -2,7 +2,6 @@ package pws
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"maps"
@@ -27,6 +26,7 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/internal/security/tlspolicy"
 	"muster/monitor"
 )
@@ -50,8 +50,9 @@ var alarmCallback = monitor.DeclareAlarm("pws-callback-failed", monitor.Warning,
 var textCallback = phrase.New("alarm.pws-callback-failed",
 	"callbacks to endpoint %d of the application %s fail, so it misses presence changes: %s. Retrying; see muster status pws")
 
+const askFailures rpc.Node[rpc.None, []failure] = "pws.failures"
+
 const (
-	askFailures     = "pws.failures"
 	callbackTimeout = 5 * time.Second
 	parallelCalls   = 8 // to one endpoint, from one node
 	alarmAfter      = 3 // consecutive failures
@@ -104,7 +105,7 @@ func (c *callbacks) checkURL(text string) error {
 }
 
 // deliver calls a subscription's endpoint until it accepts the notification, the subscription ends or ctx ends.
-func (c *callbacks) deliver(ctx context.Context, key string) {
+func (c *callbacks) deliver(ctx context.Context, key state.SubscriptionKey) {
 	r := c.f.router.State()
 	var d *destination
 	defer func() { c.release(d) }()
@@ -216,11 +217,6 @@ func (c *callbacks) failures() (all []failure) {
 		}
 	}
 	return all
-}
-
-func (c *callbacks) localFailures([]byte) []byte {
-	answer, _ := json.Marshal(c.failures()) // strings and numbers
-	return answer
 }
 
 // Alarms implements monitor.Reporter.

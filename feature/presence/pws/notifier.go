@@ -8,19 +8,39 @@ import (
 	"sync"
 	"time"
 
+	blocking "muster/feature/contacts/blocking/state"
 	"muster/feature/presence/pws/state"
 	"muster/fsm"
 	"muster/fsm/restore"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
-const (
-	askRead = "pws.read"
-	// homeInterval is how often the notifier looks for users whose home node changed without a node failing, as in a fallback.
-	homeInterval = 2 * time.Second
-)
+// homeInterval is how often the notifier looks for users whose home node changed without a node failing, as in a fallback.
+const homeInterval = 2 * time.Second
+
+// askRead takes the stored key of a subscription.
+const askRead rpc.Actor[[]byte, fingerprints] = "pws.read"
+
+// fingerprints maps the contactHash of each changed contact to its fingerprint. It is sent as big-endian pairs.
+type fingerprints map[uint64]uint64
+
+func (f *fingerprints) EncodeRPC() (body []byte) {
+	for contact, fingerprint := range *f {
+		body = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(body, contact), fingerprint)
+	}
+	return body
+}
+
+func (f *fingerprints) DecodeRPC(body []byte) error {
+	*f = fingerprints{}
+	for ; len(body) >= 16; body = body[16:] {
+		(*f)[binary.BigEndian.Uint64(body)] = binary.BigEndian.Uint64(body[8:])
+	}
+	return nil
+}
 
 // notifier decides when to call back. The home node of a subscription's user serves it, from memory: a node that takes it over
 // treats all its contacts as changed, so a failover repeats a notification but never loses one.
@@ -29,10 +49,10 @@ type notifier struct {
 	wake chan struct{}
 
 	mu            sync.Mutex
-	users         map[string]jid.JID // of all subscriptions of the cluster, by key
-	watches       map[string]*watch  // those that this node serves
+	users         map[state.SubscriptionKey]jid.JID // of all subscriptions of the cluster, by key
+	watches       map[state.SubscriptionKey]*watch  // those that this node serves
 	byContact     map[jid.JID]map[*watch]bool
-	dirtyKeys     map[string]bool // true: it was deleted, so a row with that key is a new subscription
+	dirtyKeys     map[state.SubscriptionKey]bool // true: it was deleted, so a row with that key is a new subscription
 	dirtyContacts map[jid.JID]bool
 	dirtyUsers    map[jid.JID]bool // whose own blocklist or privacy lists changed
 	dirtyAll      bool
@@ -41,7 +61,7 @@ type notifier struct {
 
 // watch is a subscription that this node serves. Its fields are guarded by notifier.mu.
 type watch struct {
-	key     string
+	key     state.SubscriptionKey
 	user    jid.JID
 	row     *state.Subscription
 	seen    map[jid.JID]uint64 // fingerprints by contact; 0: not yet evaluated
@@ -50,8 +70,8 @@ type watch struct {
 }
 
 func newNotifier(f *Feature) *notifier {
-	return &notifier{f: f, wake: make(chan struct{}, 1), users: map[string]jid.JID{}, watches: map[string]*watch{},
-		byContact: map[jid.JID]map[*watch]bool{}, dirtyKeys: map[string]bool{}, dirtyContacts: map[jid.JID]bool{}, dirtyUsers: map[jid.JID]bool{}}
+	return &notifier{f: f, wake: make(chan struct{}, 1), users: map[state.SubscriptionKey]jid.JID{}, watches: map[state.SubscriptionKey]*watch{},
+		byContact: map[jid.JID]map[*watch]bool{}, dirtyKeys: map[state.SubscriptionKey]bool{}, dirtyContacts: map[jid.JID]bool{}, dirtyUsers: map[jid.JID]bool{}}
 }
 
 // note records work for run. It never waits for more than the lock.
@@ -83,12 +103,12 @@ func (n *notifier) contactChanged(contact jid.JID) {
 }
 
 func (n *notifier) rulesChanged(c fsm.Change) {
-	if u, err := jid.Parse(fsm.SplitKey(c.Key)[0]); err == nil {
+	if u, err := blocking.Owner(c); err == nil {
 		n.note(func() bool { n.dirtyUsers[u] = true; return true })
 	}
 }
 
-func (n *notifier) subscriptionChanged(key string, deleted bool) {
+func (n *notifier) subscriptionChanged(key state.SubscriptionKey, deleted bool) {
 	n.note(func() bool { n.dirtyKeys[key] = n.dirtyKeys[key] || deleted; return true })
 }
 
@@ -135,7 +155,7 @@ func (n *notifier) checkHomes(serves func(jid.JID) bool) {
 func (n *notifier) step(ctx context.Context, serves func(jid.JID) bool) {
 	n.mu.Lock()
 	keys, contacts, users, all := n.dirtyKeys, n.dirtyContacts, n.dirtyUsers, n.dirtyAll
-	n.dirtyKeys, n.dirtyContacts, n.dirtyUsers, n.dirtyAll = map[string]bool{}, map[jid.JID]bool{}, map[jid.JID]bool{}, false
+	n.dirtyKeys, n.dirtyContacts, n.dirtyUsers, n.dirtyAll = map[state.SubscriptionKey]bool{}, map[jid.JID]bool{}, map[jid.JID]bool{}, false
 	for key, deleted := range keys {
 		if deleted {
 			n.setContacts(key, jid.JID{}, nil)
@@ -146,8 +166,8 @@ func (n *notifier) step(ctx context.Context, serves func(jid.JID) bool) {
 		for key := range n.users {
 			keys[key] = true
 		}
-		for _, key := range fsm.Keys(n.f.router.State(), state.SubscriptionTable, nil) {
-			keys[string(key)] = true
+		for key := range state.Subscriptions.Keys(n.f.router.State()) {
+			keys[key] = true
 		}
 	}
 	if len(users) > 0 {
@@ -168,7 +188,7 @@ func (n *notifier) step(ctx context.Context, serves func(jid.JID) bool) {
 }
 
 // load starts, updates or stops serving a subscription.
-func (n *notifier) load(ctx context.Context, key string, serves func(jid.JID) bool) {
+func (n *notifier) load(ctx context.Context, key state.SubscriptionKey, serves func(jid.JID) bool) {
 	row := state.GetSubscription(n.f.router.State(), key)
 	u, err := jid.Parse(row.GetUser())
 	var contacts []jid.JID
@@ -185,7 +205,7 @@ func (n *notifier) load(ctx context.Context, key string, serves func(jid.JID) bo
 }
 
 // setContacts keeps watches and byContact in step. Without contacts it deletes the watch. The caller holds mu.
-func (n *notifier) setContacts(key string, u jid.JID, contacts []jid.JID) *watch {
+func (n *notifier) setContacts(key state.SubscriptionKey, u jid.JID, contacts []jid.JID) *watch {
 	w := n.watches[key]
 	if w == nil {
 		w = &watch{key: key, user: u, changed: map[jid.JID]bool{}}
@@ -241,17 +261,18 @@ func (n *notifier) evaluate(ctx context.Context, w *watch, contacts ...jid.JID) 
 	}
 }
 
-// read answers with a hash and the fingerprint of each changed contact, and allows the next callback.
-func (n *notifier) read(_ *router.Ctx, key []byte, reply func([]byte, error)) {
-	var answer []byte
+// read answers askRead, and allows the next callback.
+func (n *notifier) read(_ *router.Ctx, key []byte) (fingerprints, error) {
 	n.mu.Lock()
-	if w := n.watches[string(key)]; w != nil {
+	defer n.mu.Unlock()
+
+	changed := fingerprints{}
+	if w := n.watches[state.Subscriptions.DecodeKey(key)]; w != nil {
 		for contact := range w.changed {
-			answer = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(answer, contactHash(contact)), w.seen[contact])
+			changed[contactHash(contact)] = w.seen[contact]
 		}
 		clear(w.changed)
 		w.stopCallback()
 	}
-	n.mu.Unlock()
-	reply(answer, nil)
+	return changed, nil
 }

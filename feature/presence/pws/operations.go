@@ -3,15 +3,15 @@ package pws
 import (
 	"context"
 	"crypto/rand"
-	"encoding/json"
 	"net/url"
+	"slices"
 	"strings"
 	"time"
 
 	"muster/feature/presence/pws/state"
-	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 )
 
 // Operations implements operation.Declarer.
@@ -94,7 +94,7 @@ type ApplicationLine struct {
 
 func (f *Feature) listApplications(context.Context, *operation.None) (*ApplicationList, error) {
 	r, out := f.router.State(), &ApplicationList{[]ApplicationLine{}}
-	for _, a := range state.Applications(r) {
+	for a := range state.Applications.Values(r) {
 		out.Applications = append(out.Applications, ApplicationLine{a.Name, a.Description, utc(a.Created), state.GetSession(r, a.Name, "") != nil})
 	}
 	return out, nil
@@ -118,16 +118,14 @@ type EndpointLine struct {
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	r := f.router.State()
-	out := &Status{len(fsm.Keys(r, state.SessionTable, nil)), len(fsm.Keys(r, state.SubscriptionTable, nil)), []EndpointLine{}}
-	endpoints, problems := state.Endpoints(r), map[uint32]string{}
+	out := &Status{state.Sessions.Range(r).Count(), state.Subscriptions.Range(r).Count(), []EndpointLine{}}
+	endpoints, problems := slices.Collect(state.Endpoints.Values(r)), map[uint32]string{}
 	if len(endpoints) == 0 {
 		return out, nil
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	for _, answer := range f.router.OldCallNodes(ctx, askFailures, nil) {
-		var failures []failure
-		_ = json.Unmarshal(answer, &failures) // written by localFailures
+	for _, failures := range f.router.CallNodes(ctx, askFailures, rpc.None{}) {
 		for _, e := range failures {
 			problems[e.Endpoint] = e.Error
 		}
@@ -166,14 +164,16 @@ type SessionLine struct {
 
 func (f *Feature) listSessions(_ context.Context, in *Filter) (*SessionList, error) {
 	out := &SessionList{Sessions: []SessionLine{}}
-	state.EachSession(f.router.State(), func(s *state.Session) bool {
-		if in.matches(s.Application, s.User) {
-			if out.More = len(out.Sessions) == maxListed; !out.More {
-				out.Sessions = append(out.Sessions, SessionLine{s.Application, s.User, utc(s.Created)})
-			}
+	for s := range state.Sessions.Values(f.router.State()) {
+		if !in.matches(s.Application, s.User) {
+			continue
 		}
-		return !out.More
-	})
+		if len(out.Sessions) == maxListed {
+			out.More = true
+			break
+		}
+		out.Sessions = append(out.Sessions, SessionLine{s.Application, s.User, utc(s.Created)})
+	}
 	return out, nil
 }
 
@@ -195,13 +195,15 @@ type SubscriptionLine struct {
 
 func (f *Feature) listSubscriptions(_ context.Context, in *Filter) (*SubscriptionList, error) {
 	out := &SubscriptionList{Subscriptions: []SubscriptionLine{}}
-	state.EachSubscription(f.router.State(), func(s *state.Subscription) bool {
-		if in.matches(s.Application, s.User) && !expired(s.Expires) {
-			if out.More = len(out.Subscriptions) == maxListed; !out.More {
-				out.Subscriptions = append(out.Subscriptions, SubscriptionLine{s.Application, s.User, int(s.Id), int(s.Endpoint), len(s.Contacts), utc(s.Expires)})
-			}
+	for s := range state.Subscriptions.Values(f.router.State()) {
+		if !in.matches(s.Application, s.User) || expired(s.Expires) {
+			continue
 		}
-		return !out.More
-	})
+		if len(out.Subscriptions) == maxListed {
+			out.More = true
+			break
+		}
+		out.Subscriptions = append(out.Subscriptions, SubscriptionLine{s.Application, s.User, int(s.Id), int(s.Endpoint), len(s.Contacts), utc(s.Expires)})
+	}
 	return out, nil
 }

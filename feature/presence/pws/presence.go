@@ -134,9 +134,9 @@ func (f *Feature) WithdrawOwn(ctx context.Context, u jid.JID) error {
 
 // sessionChanged withdraws the publication of a user session that has ended, for whatever reason.
 func (f *Feature) sessionChanged(c fsm.Change) {
-	key := fsm.SplitKey(c.Key)
-	if u, err := jid.Parse(key[0]); err == nil && c.After == nil {
-		f.withdraw(u, key[1])
+	key := state.Sessions.KeyOf(c)
+	if u, err := jid.Parse(key.User); err == nil && c.After == nil {
+		f.withdraw(u, key.Application)
 	}
 }
 

@@ -19,6 +19,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/pwsapi"
+	"muster/internal/rpc"
 	"muster/log"
 	"muster/router"
 )
@@ -55,8 +56,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.presence.WatchContacts(n.contactChanged)
 	reg.Watch(config.SettingTable, func(fsm.Change) { n.reload() })
 	reg.Watch(config.SettingTable, f.settingChanged)
-	reg.Watch(state.SubscriptionTable, func(c fsm.Change) { n.subscriptionChanged(string(c.Key), c.After == nil) })
-	reg.Watch(state.SessionTable, f.sessionChanged)
+	reg.Watch(state.Subscriptions, func(c fsm.Change) { n.subscriptionChanged(state.Subscriptions.KeyOf(c), c.After == nil) })
+	reg.Watch(state.Sessions, f.sessionChanged)
 	reg.Watch(user.Table, func(c fsm.Change) {
 		if u, err := jid.Parse(string(c.Key)); err == nil {
 			n.contactChanged(u)
@@ -67,8 +68,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRevoke(f.revoked)
 	reg.OnReload(n.reload)
 	reg.OnRehome(n.reload)
-	reg.OldOnCall(askRead, n.read)
-	reg.OldOnCallNode(askFailures, f.callbacks.localFailures)
+	reg.OnCall(askRead, router.Immediately(n.read))
+	reg.OnCallNode(askFailures, func(rpc.None) []failure { return f.callbacks.failures() })
 	reg.Schedule(router.Job{Name: "pws-expiry", Every: expiryInterval, Delayed: true, Step: f.expire})
 	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"crypto/rand"
 	"crypto/subtle"
 	"errors"
+	"slices"
 	"time"
 
 	"muster/feature/presence/pws/state"
@@ -97,20 +98,15 @@ const expiryInterval = time.Minute
 
 // expire deletes expired rows. Requests already ignore them.
 func (f *Feature) expire(ctx context.Context) (_ bool, err error) {
-	r, due := f.router.State(), false
-	for _, app := range state.Applications(r) {
-		if s := state.GetSession(r, app.Name, ""); s != nil && expired(f.sessionEnd(s)) {
+	r := f.router.State()
+	for _, app := range slices.Collect(state.Applications.Keys(r)) {
+		if s := state.GetSession(r, app, ""); s != nil && expired(f.sessionEnd(s)) {
 			err = cmp.Or(f.router.Propose(ctx, state.LogoutEntry(s)), err)
 		}
 	}
-	state.EachSubscription(r, func(s *state.Subscription) bool {
-		due = expired(s.Expires)
-		return !due
-	})
-	for _, e := range state.Endpoints(r) {
-		due = due || expired(e.Expires)
-	}
-	if due {
+
+	due := state.Subscriptions.Range(r).Any(func(s *state.Subscription) bool { return expired(s.Expires) })
+	if due || state.Endpoints.Range(r).Any(func(e *state.Endpoint) bool { return expired(e.Expires) }) {
 		err = cmp.Or(f.router.Propose(ctx, state.ExpireEntry()), err)
 	}
 	return false, err

@@ -2,7 +2,6 @@ package pws
 
 import (
 	"context"
-	"encoding/binary"
 	"hash/fnv"
 	"slices"
 	"time"
@@ -40,7 +39,7 @@ func (f *Feature) SetEndpoint(ctx context.Context, s pwsapi.Session, id uint32, 
 
 func (f *Feature) subscription(s pwsapi.Session, id uint32) (*state.Subscription, error) {
 	r := f.router.State()
-	row := state.GetSubscription(r, state.SubscriptionKey(s.Application, s.User.String(), id))
+	row := state.GetSubscription(r, state.KeyOf(s.Application, s.User.String(), id))
 	switch {
 	case row == nil && state.HasSubscription(r, s.Application, id):
 		return nil, pwsapi.ForeignSubscription.Err("the subscription belongs to another user")
@@ -108,13 +107,9 @@ func (f *Feature) Read(ctx context.Context, s pwsapi.Session, id uint32) (all []
 	if err != nil {
 		return nil, err
 	}
-	answer, err := f.router.OldCall(ctx, s.User, askRead, []byte(state.SubscriptionKey(row.Application, row.User, id)))
+	changed, err := f.router.Call(ctx, s.User, askRead, state.Subscriptions.EncodeKey(state.KeyOf(row.Application, row.User, id)))
 	if err != nil {
 		return nil, err
-	}
-	changed := map[uint64]uint64{}
-	for ; len(answer) >= 16; answer = answer[16:] {
-		changed[binary.BigEndian.Uint64(answer)] = binary.BigEndian.Uint64(answer[8:])
 	}
 	deadline := time.Now().Add(catchUpTimeout)
 	for _, contact := range contactsOf(row) {

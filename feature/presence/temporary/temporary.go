@@ -71,7 +71,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnWalls(func(router.WallChange) { f.allChanged() })
 	reg.OnReload(f.allChanged)
 	reg.Watch(user.Table, func(ch fsm.Change) { f.changed(ownerOf(ch)) })
-	reg.Watch(blocking.Lists, func(ch fsm.Change) { f.watcherChanged(ownerOf(ch)) })
+	reg.Watch(blocking.Lists, func(ch fsm.Change) {
+		owner, _ := blocking.Owner(ch)
+		f.watcherChanged(owner)
+	})
 	return nil
 }
 

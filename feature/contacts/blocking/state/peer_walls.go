@@ -15,11 +15,14 @@ import (
 // SincePeerWalls is the cluster version from which the walls of peer clusters are stored.
 const SincePeerWalls log.ClusterVersion = 6
 
-// Tables with the copies of the peer clusters' walls.
+// Tables with the copies of the peer clusters' walls. PeerWalls is keyed by peer ID. A row of PeerWallMembers has the
+// member's former JIDs, one per line.
 var (
-	PeerWalls       = fsm.NewTable[[]byte, []byte]("blocking.peer-walls", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SincePeerWalls)        // peer ID → PeerWalls
-	PeerWallMembers = fsm.NewTable[[]byte, []byte]("blocking.peer-wall-members", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SincePeerWalls) // bare JID, peer ID, party key → former JIDs, one per line
+	PeerWalls       = fsm.NewTable[string, *blockingpb.PeerWalls]("blocking.peer-walls", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SincePeerWalls)
+	PeerWallMembers = fsm.NewTable[peerMemberKey, string]("blocking.peer-wall-members", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(SincePeerWalls)
 )
+
+type peerMemberKey struct{ JID, PeerID, Party string }
 
 // Key identifies a party's group: a wall group within its cluster, and an LDAP group in the whole mesh.
 func (p Party) Key() string {
@@ -41,17 +44,12 @@ type PeerMember struct {
 	JID   string
 }
 
-func (m PeerMember) key(peerID string) []byte { return fsm.Key(m.JID, peerID, m.Party) }
-
-func decodePeerMember(key []byte) (peerID string, m PeerMember) {
-	parts := strings.SplitN(string(key), "\x00", 3)
-	return parts[1], PeerMember{Party: parts[2], JID: parts[0]}
-}
+func (k peerMemberKey) member() PeerMember { return PeerMember{Party: k.Party, JID: k.JID} }
 
 // PeerCopies returns the copies in order of peer ID.
 func PeerCopies(r fsm.Reader) (all []PeerCopy) {
-	for k, row := range fsm.Rows[blockingpb.PeerWalls](r, PeerWalls, nil) {
-		c := PeerCopy{ID: string(k), Name: row.Name}
+	for id, row := range PeerWalls.All(r) {
+		c := PeerCopy{ID: id, Name: row.Name}
 		for _, w := range row.Walls {
 			c.Walls = append(c.Walls, decodeWall(w))
 		}
@@ -62,11 +60,9 @@ func PeerCopies(r fsm.Reader) (all []PeerCopy) {
 
 // EachPeerMember calls fn for the members of all peers' groups. former has the member's JIDs before renames that the peer has not reported yet.
 func EachPeerMember(r fsm.Reader, fn func(peerID string, m PeerMember, former []string)) {
-	r.Scan(PeerWallMembers, nil, nil, func(k, v []byte) bool {
-		peerID, m := decodePeerMember(k)
-		fn(peerID, m, strings.Fields(string(v)))
-		return true
-	})
+	for key, former := range PeerWallMembers.All(r) {
+		fn(key.PeerID, key.member(), strings.Fields(former))
+	}
 }
 
 // PeerWallsEntry replaces the copy of a peer's walls, and keeps the members. A copy without a name is deleted.
@@ -98,19 +94,15 @@ func changePeerWalls(tx *fsm.Tx, body *blockingpb.PeerWallsChange) error {
 			return fault.New(fault.BadRequest, "wall.peer", m.Jid, "a member must be a bare JID")
 		}
 		notePeriod(tx, body.Peer, m, true)
-		tx.Put(PeerWallMembers, PeerMember{Party: m.Party, JID: m.Jid}.key(body.Peer), nil)
+		PeerWallMembers.Add(tx, peerMemberKey{m.Jid, body.Peer, m.Party})
 	}
 	for _, m := range body.Remove {
 		notePeriod(tx, body.Peer, m, false)
-		tx.Delete(PeerWallMembers, PeerMember{Party: m.Party, JID: m.Jid}.key(body.Peer))
+		PeerWallMembers.Delete(tx, peerMemberKey{m.Jid, body.Peer, m.Party})
 	}
 	if body.Walls != nil {
 		notePeerWalls(tx, body.Peer, body.Walls.Walls)
-	}
-	if body.Walls.GetName() != "" {
-		tx.Save(PeerWalls, []byte(body.Peer), body.Walls)
-	} else if body.Walls != nil {
-		tx.Delete(PeerWalls, []byte(body.Peer))
+		PeerWalls.PutOrDelete(tx, body.Peer, body.Walls, body.Walls.Name != "")
 	}
 	return nil
 }
@@ -128,7 +120,7 @@ func PeriodID(peerID, partyKey string) string {
 
 // notePeriod precedes the change of a reported membership. A presumed one, which is reported twice, is recorded too.
 func notePeriod(tx *fsm.Tx, peerID string, m *blockingpb.PeerMember, joins bool) {
-	_, had := tx.Get(PeerWallMembers, PeerMember{Party: m.Party, JID: m.Jid}.key(peerID))
+	had := PeerWallMembers.Has(tx, peerMemberKey{m.Jid, peerID, m.Party})
 	if had != joins && !strings.HasSuffix(m.Party, PresumedSuffix) {
 		groups.NotePeriod(tx, m.Jid, PeriodID(peerID, m.Party), joins)
 	}
@@ -136,8 +128,7 @@ func notePeriod(tx *fsm.Tx, peerID string, m *blockingpb.PeerMember, joins bool)
 
 // notePeerWalls precedes the replacement of a peer's walls.
 func notePeerWalls(tx *fsm.Tx, peerID string, next []*blockingpb.Wall) {
-	var before blockingpb.PeerWalls
-	fsm.Load(tx, PeerWalls, []byte(peerID), &before)
+	before := PeerWalls.Value(tx, peerID)
 	for _, w := range slices.Concat(before.Walls, next) {
 		same := func(other *blockingpb.Wall) bool { return other.Name == w.Name }
 		if stays := slices.ContainsFunc(next, same); stays != slices.ContainsFunc(before.Walls, same) {
@@ -149,15 +140,15 @@ func notePeerWalls(tx *fsm.Tx, peerID string, next []*blockingpb.Wall) {
 // extendPeerMemberships puts a user's new JID behind the peers' walls at once, because a peer may be unreachable.
 // The old JID stays until the peer no longer reports it.
 func extendPeerMemberships(tx *fsm.Tx, from, to string) {
-	for _, key := range fsm.Keys(tx, PeerWallMembers, fsm.Prefix(from)) {
+	for key := range PeerWallMembers.Keys(tx, from) {
 		copyPeerMembership(tx, key, to, from)
 	}
 }
 
 // copyPeerMembership copies a row of PeerWallMembers to another JID. names begins with the row's JID, and is appended
 // to its former JIDs.
-func copyPeerMembership(tx *fsm.Tx, key []byte, to string, names ...string) {
-	former, _ := tx.Get(PeerWallMembers, key)
-	added := strings.Join(names, "\n") + "\n"
-	tx.Put(PeerWallMembers, slices.Concat([]byte(to), key[len(names[0]):]), slices.Concat(former, []byte(added)))
+func copyPeerMembership(tx *fsm.Tx, key peerMemberKey, to string, names ...string) {
+	former := PeerWallMembers.Value(tx, key) + strings.Join(names, "\n") + "\n"
+	key.JID = to
+	PeerWallMembers.Put(tx, key, former)
 }

@@ -29,7 +29,7 @@ var (
 const maxText = 3071
 
 // PrivacyTable holds the privacy lists. A row stays until its user is deleted, so that its revision only rises.
-var PrivacyTable = fsm.NewTable[[]byte, []byte]("blocking.privacy", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5) // user → all lists
+var PrivacyTable = fsm.NewTable[string, *blockingpb.PrivacyRow]("blocking.privacy", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5)
 
 // Traffic is a set of stanza classes that an item applies to.
 type Traffic uint32
@@ -103,17 +103,14 @@ func (p *Privacy) find(match func(PrivacyList) bool) *PrivacyList {
 
 // StoredPrivacy returns the lists that a user has written; nil if there never were any.
 func StoredPrivacy(r fsm.Reader, u jid.JID) *Privacy {
-	row, _ := r.Get(PrivacyTable, []byte(u.Bare().String()))
-	return DecodePrivacy(row)
+	return DecodePrivacy(PrivacyTable.Get(r, u.Bare().String()))
 }
 
-// DecodePrivacy reads a row of PrivacyTable; nil for none.
-func DecodePrivacy(value []byte) *Privacy {
-	if len(value) == 0 {
+// DecodePrivacy converts a row of PrivacyTable; nil if it does not exist.
+func DecodePrivacy(row *blockingpb.PrivacyRow, exists bool) *Privacy {
+	if !exists {
 		return nil
 	}
-	var row blockingpb.PrivacyRow
-	fsm.Decode(PrivacyTable, value, &row)
 	p := &Privacy{Revision: row.Revision, Default: row.DefaultId}
 	for _, l := range row.Lists {
 		p.Lists = append(p.Lists, decodeList(l))
@@ -301,9 +298,9 @@ func (p *Privacy) save(tx *fsm.Tx, name string) {
 	for i := range p.Lists {
 		row.Lists = append(row.Lists, p.Lists[i].encode())
 	}
-	tx.Save(PrivacyTable, []byte(name), row)
-	if _, ok := tx.Get(countTable, []byte(name)); !ok {
-		tx.Save(countTable, []byte(name), &blockingpb.CountRow{})
+	PrivacyTable.Put(tx, name, row)
+	if !countTable.Has(tx, name) {
+		countTable.Add(tx, name)
 	}
 }
 
@@ -313,18 +310,19 @@ func (p *Privacy) commit(tx *fsm.Tx, name string) error {
 	p.save(tx, name)
 	before, wanted, allowed := count(tx, name), map[string]bool{}, false
 	for _, i := range cmp.Or(p.ByID(p.Default), &PrivacyList{}).Items {
-		if allowed = allowed || !i.Deny; !i.blocks() || wanted[i.Value] {
+		allowed = allowed || !i.Deny
+		if !i.blocks() || wanted[i.Value] {
 			continue
 		}
 		wanted[i.Value] = true
-		key := fsm.Key(name, i.Value)
-		if value, have := tx.Get(Lists, key); !have || allowed && len(value) == 0 {
-			tx.Put(Lists, key, fromList)
+		key := ListKey{name, i.Value}
+		if origin, have := Lists.Get(tx, key); !have || allowed && origin != fromList {
+			Lists.Put(tx, key, fromList)
 		}
 	}
-	for _, key := range fsm.Keys(tx, Lists, fsm.Prefix(name)) {
-		if !wanted[string(key[len(name)+1:])] {
-			tx.Delete(Lists, key)
+	for key := range Lists.Keys(tx, name) {
+		if !wanted[key.JID] {
+			Lists.Delete(tx, key)
 		}
 	}
 	if n := len(wanted); n > int(before) && int64(n) > MaxBlocked.Get(tx, 0) {
@@ -349,10 +347,11 @@ func mirror(tx *fsm.Tx, name string, added []string) {
 	}
 	l := p.ByID(p.Default)
 	l.Items = slices.DeleteFunc(l.Items, func(i Item) bool {
-		_, blocked := tx.Get(Lists, fsm.Key(name, i.Value))
+		blocked := Lists.Has(tx, ListKey{name, i.Value})
 		return i.blocks() && (!blocked || moved[i.Value])
 	})
-	if l.prepend(first); len(l.Items) == 0 {
+	l.prepend(first)
+	if len(l.Items) == 0 {
 		p.drop(l.ID)
 	}
 	p.save(tx, name)

@@ -7,10 +7,12 @@ import (
 	"muster/fsm/user"
 )
 
-var blockers = fsm.NewMentions("blocking.mentions", user.SinceRename, Lists, func(key, _ []byte) []string { return fsm.SplitKey(key)[1:] })
+var blockers = fsm.NewMentions("blocking.mentions", user.SinceRename, Lists, func(key, _ []byte) []string {
+	return []string{Lists.DecodeKey(key).JID}
+})
 
 var listers = fsm.NewMentions("blocking.privacy-mentions", 5, PrivacyTable, func(_, value []byte) (jids []string) {
-	for _, l := range DecodePrivacy(value).Lists {
+	for _, l := range PrivacyTable.Decode(value).Lists {
 		for _, i := range l.Items {
 			if i.Type == ByJID {
 				jids = append(jids, i.Value)
@@ -22,13 +24,13 @@ var listers = fsm.NewMentions("blocking.privacy-mentions", 5, PrivacyTable, func
 
 // renameUser moves the user's lists and wall group memberships, and keeps the user in the lists of others.
 func renameUser(tx *fsm.Tx, from, to string) error {
-	for _, key := range blockers.Rows(tx, from) {
-		parts := fsm.SplitKey(key)
-		next := fsm.Key(parts[0], user.RenameJID(parts[1], from, to))
-		if _, twice := tx.Get(Lists, next); twice {
-			tx.Save(countTable, []byte(parts[0]), &blockingpb.CountRow{Count: count(tx, parts[0]) - 1})
+	for _, stored := range blockers.Rows(tx, from) {
+		key := Lists.DecodeKey(stored)
+		next := ListKey{key.User, user.RenameJID(key.JID, from, to)}
+		if Lists.Has(tx, next) {
+			countTable.Put(tx, key.User, &blockingpb.CountRow{Count: count(tx, key.User) - 1})
 		}
-		tx.Move(Lists, key, next)
+		Lists.Move(tx, key, next)
 	}
 	editLists(tx, from, func(l *PrivacyList) {
 		for n, i := range l.Items {
@@ -70,12 +72,12 @@ func moveAllowances(tx *fsm.Tx, from, to string) error {
 // editLists changes all privacy lists of the users who list a JID.
 func editLists(tx *fsm.Tx, listed string, edit func(*PrivacyList)) {
 	for _, key := range listers.Rows(tx, listed) {
-		row, _ := tx.Get(PrivacyTable, key)
-		p := DecodePrivacy(row)
+		name := PrivacyTable.DecodeKey(key)
+		p := DecodePrivacy(PrivacyTable.Get(tx, name))
 		for n := range p.Lists {
 			edit(&p.Lists[n])
 		}
-		p.save(tx, string(key))
+		p.save(tx, name)
 	}
 }
 

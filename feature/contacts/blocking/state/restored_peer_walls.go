@@ -42,22 +42,18 @@ func restorePeerWalls(tx *fsm.Tx, alias, name string) {
 		return
 	}
 
-	for _, key := range fsm.Keys(tx, PeerWallMembers, fsm.Prefix(original)) {
-		peerID, _ := decodePeerMember(key)
-		reports := func(m PeerMember) bool {
-			_, ok := tx.Get(PeerWallMembers, m.key(peerID))
-			return ok
-		}
+	for key := range PeerWallMembers.Keys(tx, original) {
+		reports := func(m PeerMember) bool { return PeerWallMembers.Has(tx, peerMemberKey{m.JID, key.PeerID, m.Party}) }
 		if original != name && !follows(reports, alias, []string{alias, name}) {
 			copyPeerMembership(tx, key, name, original, alias)
 		}
 	}
 
-	for _, key := range fsm.Keys(tx, PeerWallMembers, fsm.Prefix(alias)) {
-		if _, m := decodePeerMember(key); !m.IsFollowed() {
+	for key := range PeerWallMembers.Keys(tx, alias) {
+		if !key.member().IsFollowed() {
 			copyPeerMembership(tx, key, name, alias, original)
 		}
-		tx.Delete(PeerWallMembers, key)
+		PeerWallMembers.Delete(tx, key)
 	}
 }
 

@@ -23,15 +23,18 @@ var MaxBlocked = config.Int("blocking.max_blocked", 1000, 1, 10_000, config.Clus
 // maxChange is how many addresses one entry may name.
 const maxChange = 10_000
 
-// Tables of this module.
+// ListKey is a JID on a user's blocklist.
+type ListKey struct{ User, JID string }
+
+// Tables of this module. A row of Lists is empty or fromList.
 var (
-	Lists      = fsm.NewTable[[]byte, []byte]("blocking.lists", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))  // user, address → empty, or fromList
-	countTable = fsm.NewTable[[]byte, []byte]("blocking.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → number of addresses
+	Lists      = fsm.NewTable[ListKey, string]("blocking.lists", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
+	countTable = fsm.NewTable[string, *blockingpb.CountRow]("blocking.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))
 )
 
 // fromList marks a block that a privacy list wrote. It applies as an item of that list, whereas one of the blocking
 // command applies under every list.
-var fromList = []byte{1}
+const fromList = "\x01"
 
 // Module returns the module of blocking lists.
 func Module() fsm.Module {
@@ -40,7 +43,7 @@ func Module() fsm.Module {
 		Tables: []fsm.AnyTable{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, wallTimes, groups.WallGroups, groups.WallMembers, PeerWalls, PeerWallMembers},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.BlockAdd: add, log.BlockRemove: remove, log.PrivacyPut: fsm.HandleEntry(putList), log.PrivacyDefault: fsm.HandleEntry(setDefault),
-			log.WallPut: putWall, log.WallGroup: changeGroup, log.WallPeer: fsm.Handle(changePeerWalls),
+			log.WallPut: fsm.Handle(putWall), log.WallGroup: fsm.Handle(changeGroup), log.WallPeer: fsm.Handle(changePeerWalls),
 		},
 		UserDeleted:      DeleteUser,
 		UserRenamed:      renameUser,
@@ -74,38 +77,32 @@ func texts(list []jid.JID) []string {
 }
 
 // List returns whom a user blocks, in order of address.
-func List(r fsm.Reader, u jid.JID) []jid.JID {
-	var out []jid.JID
-	prefix := fsm.Prefix(u.Bare().String())
-	r.Scan(Lists, prefix, nil, func(k, _ []byte) bool {
-		out = append(out, jid.MustParse(string(k[len(prefix):])))
-		return true
-	})
+func List(r fsm.Reader, u jid.JID) (out []jid.JID) {
+	for key := range Lists.Keys(r, u.Bare().String()) {
+		out = append(out, jid.MustParse(key.JID))
+	}
 	return out
 }
 
 // Unconditional returns the part of List that the blocking command wrote.
 func Unconditional(r fsm.Reader, u jid.JID) (out []jid.JID) {
-	prefix := fsm.Prefix(u.Bare().String())
-	r.Scan(Lists, prefix, nil, func(k, v []byte) bool {
-		if len(v) == 0 {
-			out = append(out, jid.MustParse(string(k[len(prefix):])))
+	for key, origin := range Lists.All(r, u.Bare().String()) {
+		if origin != fromList {
+			out = append(out, jid.MustParse(key.JID))
 		}
-		return true
-	})
+	}
 	return out
 }
 
 // UnconditionalChange reports whether a changed row of Lists was, and is, in Unconditional.
 func UnconditionalChange(c fsm.Change) (was, is bool) {
-	return c.Before != nil && len(c.Before) == 0, c.After != nil && len(c.After) == 0
+	before, existed := Lists.Before(c)
+	after, exists := Lists.After(c)
+	return existed && before != fromList, exists && after != fromList
 }
 
 // Any reports whether a user has a blocklist or privacy lists; it is cheaper than reading them.
-func Any(r fsm.Reader, u jid.JID) bool {
-	_, any := r.Get(countTable, []byte(u.Bare().String()))
-	return any
-}
+func Any(r fsm.Reader, u jid.JID) bool { return countTable.Has(r, u.Bare().String()) }
 
 // Blocked reports whether a list blocks an address: as a full address, as a
 // bare one, as a domain with that resource, or by its whole domain (XEP-0191 section 2).
@@ -128,14 +125,22 @@ func DecodeChange(c fsm.Change) (u, blocked jid.JID, added, ok bool) {
 	if c.Table != Lists {
 		return jid.JID{}, jid.JID{}, false, false
 	}
-	parts := fsm.SplitKey(c.Key)
-	return jid.MustParse(parts[0]), jid.MustParse(parts[1]), c.After != nil, true
+	key := Lists.KeyOf(c)
+	return jid.MustParse(key.User), jid.MustParse(key.JID), c.After != nil, true
+}
+
+// Owner returns the user whose row of Lists or PrivacyTable has changed.
+func Owner(c fsm.Change) (jid.JID, error) {
+	if c.Table == Lists {
+		return jid.Parse(Lists.KeyOf(c).User)
+	}
+	return jid.Parse(PrivacyTable.KeyOf(c))
 }
 
 // DeleteUser deletes a user's lists and wall group memberships; it is for user.Module.
 func DeleteUser(tx *fsm.Tx, name string) error {
 	if tx.Version() >= 5 {
-		tx.Delete(PrivacyTable, []byte(name))
+		PrivacyTable.Delete(tx, name)
 		for _, group := range earlierGroups(tx) {
 			tx.Delete(groups.WallMembers, fsm.Key(group, name))
 		}
@@ -149,7 +154,7 @@ func unblockAll(tx *fsm.Tx, name string) error {
 		return err
 	}
 	for _, j := range List(tx, u) {
-		tx.Delete(Lists, fsm.Key(name, j.String()))
+		Lists.Delete(tx, ListKey{name, j.String()})
 	}
 	setCount(tx, name, 0)
 	mirror(tx, name, nil)
@@ -166,10 +171,10 @@ func add(tx *fsm.Tx, e *log.Entry) error {
 	}
 	n := count(tx, body.User)
 	for _, j := range jids {
-		key := fsm.Key(body.User, j)
-		value, have := tx.Get(Lists, key)
-		if !have || len(value) > 0 {
-			tx.Put(Lists, key, nil)
+		key := ListKey{body.User, j}
+		origin, have := Lists.Get(tx, key)
+		if !have || origin == fromList {
+			Lists.Add(tx, key)
 		}
 		if !have {
 			n++
@@ -193,9 +198,9 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 	}
 	n := count(tx, body.User)
 	for _, j := range jids {
-		key := fsm.Key(body.User, j)
-		if _, have := tx.Get(Lists, key); have {
-			tx.Delete(Lists, key)
+		key := ListKey{body.User, j}
+		if Lists.Has(tx, key) {
+			Lists.Delete(tx, key)
 			n--
 		}
 	}
@@ -205,18 +210,10 @@ func remove(tx *fsm.Tx, e *log.Entry) error {
 }
 
 func setCount(tx *fsm.Tx, name string, n uint32) {
-	if _, lists := tx.Get(PrivacyTable, []byte(name)); n == 0 && !lists {
-		tx.Delete(countTable, []byte(name))
-	} else {
-		tx.Save(countTable, []byte(name), &blockingpb.CountRow{Count: n})
-	}
+	countTable.PutOrDelete(tx, name, &blockingpb.CountRow{Count: n}, n > 0 || PrivacyTable.Has(tx, name))
 }
 
-func count(r fsm.Reader, name string) uint32 {
-	var row blockingpb.CountRow
-	fsm.Load(r, countTable, []byte(name), &row)
-	return row.Count
-}
+func count(r fsm.Reader, name string) uint32 { return countTable.Value(r, name).Count }
 
 // decode checks that the user exists and that every address is in its normal form.
 func decode(tx *fsm.Tx, e *log.Entry) (*blockingpb.Change, []string, error) {
@@ -241,6 +238,6 @@ func decode(tx *fsm.Tx, e *log.Entry) (*blockingpb.Change, []string, error) {
 
 // departUser deletes the lists of a user who has moved to a peer cluster. This cluster's walls still apply to the user.
 func departUser(tx *fsm.Tx, name string) error {
-	tx.Delete(PrivacyTable, []byte(name))
+	PrivacyTable.Delete(tx, name)
 	return unblockAll(tx, name)
 }

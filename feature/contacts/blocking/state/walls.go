@@ -24,26 +24,24 @@ const (
 	MaxWallText    = 200    // bytes of a name or reason
 )
 
-// Walls is the table of ethical walls.
-var Walls = fsm.NewTable[[]byte, []byte]("blocking.walls", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(5) // name → wall
+// Walls holds the ethical walls by name.
+var Walls = fsm.NewTable[string, *blockingpb.Wall]("blocking.walls", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(5)
 
-// wallTimes maps a peer ID, or "", and the name of a wall to the time at which this cluster got the wall.
-var wallTimes = fsm.NewTable[[]byte, []byte]("blocking.wall-times", fsm.Impersonal).Since(log.MembershipPeriods)
+// wallKey identifies a wall. PeerID is "" for one of this cluster.
+type wallKey struct{ PeerID, Name string }
+
+// wallTimes holds the time (RFC 3339) at which this cluster got a wall.
+var wallTimes = fsm.NewTable[wallKey, string]("blocking.wall-times", fsm.Impersonal).Since(log.MembershipPeriods)
 
 // WallCreated returns when this cluster got a wall; zero if that was below log.MembershipPeriods.
 func WallCreated(r fsm.Reader, peerID, name string) time.Time {
-	row, _ := r.Get(wallTimes, fsm.Key(peerID, name))
-	created, _ := time.Parse(time.RFC3339Nano, string(row))
+	created, _ := time.Parse(time.RFC3339Nano, wallTimes.Value(r, wallKey{peerID, name}))
 	return created
 }
 
 func noteWall(tx *fsm.Tx, peerID, name string, created bool) {
-	switch {
-	case tx.Version() < log.MembershipPeriods:
-	case created:
-		tx.Put(wallTimes, fsm.Key(peerID, name), tx.Time().UTC().AppendFormat(nil, time.RFC3339Nano))
-	default:
-		tx.Delete(wallTimes, fsm.Key(peerID, name))
+	if tx.Version() >= log.MembershipPeriods {
+		wallTimes.PutOrDelete(tx, wallKey{peerID, name}, tx.Time().UTC().Format(time.RFC3339Nano), created)
 	}
 }
 
@@ -108,15 +106,11 @@ func decodeWall(row *blockingpb.Wall) Wall {
 }
 
 // GetWall returns a wall, or one without parties if none has the name.
-func GetWall(r fsm.Reader, name string) Wall {
-	var row blockingpb.Wall
-	fsm.Load(r, Walls, []byte(name), &row)
-	return decodeWall(&row)
-}
+func GetWall(r fsm.Reader, name string) Wall { return decodeWall(Walls.Value(r, name)) }
 
 // AllWalls returns the walls in order of name.
 func AllWalls(r fsm.Reader) (all []Wall) {
-	for _, row := range fsm.Rows[blockingpb.Wall](r, Walls, nil) {
+	for row := range Walls.Values(r) {
 		all = append(all, decodeWall(row))
 	}
 	return all
@@ -157,29 +151,25 @@ func noGroup(op, name string) error {
 	return fault.New(fault.NotFound, op, name, "there is no wall group "+name+"; create it with muster wall add-members")
 }
 
-func putWall(tx *fsm.Tx, e *log.Entry) error {
+func putWall(tx *fsm.Tx, body *blockingpb.Wall) error {
 	const op = "wall.set"
-	var body blockingpb.Wall
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
 	if err := checkName(op, body.Name); err != nil {
 		return err
 	}
-	w, key := decodeWall(&body), []byte(body.Name)
+	w, exists := decodeWall(body), Walls.Has(tx, body.Name)
 	a, b := len(w.Sides[0]), len(w.Sides[1])
-	switch _, exists := tx.Get(Walls, key); {
+	switch {
 	case a+b == 0 && !exists:
 		return fault.New(fault.NotFound, "wall.delete", w.Name, "there is no such wall")
 	case a+b == 0:
-		tx.Delete(Walls, key)
+		Walls.Delete(tx, w.Name)
 		noteWall(tx, "", w.Name, false)
 		return nil
 	case min(a, b) == 0 || max(a, b) > MaxParties:
 		return fault.New(fault.BadRequest, op, w.Name, "each side needs 1 to 100 groups or domains")
 	case len(w.Reason) > MaxWallText:
 		return fault.New(fault.TooLarge, op, w.Name, "the reason is limited to 200 bytes")
-	case !exists && len(fsm.Keys(tx, Walls, nil)) >= MaxWalls:
+	case !exists && Walls.Range(tx).Count() >= MaxWalls:
 		return fault.New(fault.TooLarge, op, w.Name, "a cluster is limited to 1000 walls")
 	}
 	for _, p := range slices.Concat(w.Sides[0], w.Sides[1]) {
@@ -190,19 +180,15 @@ func putWall(tx *fsm.Tx, e *log.Entry) error {
 			return fault.New(fault.BadRequest, op, w.Name, "malformed party")
 		}
 	}
-	if _, exists := tx.Get(Walls, key); !exists {
+	if !exists {
 		noteWall(tx, "", w.Name, true)
 	}
-	tx.Save(Walls, key, &body)
+	Walls.Put(tx, w.Name, body)
 	return nil
 }
 
-func changeGroup(tx *fsm.Tx, e *log.Entry) error {
+func changeGroup(tx *fsm.Tx, body *blockingpb.GroupChange) error {
 	const op = "wall.group"
-	var body blockingpb.GroupChange
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
 	if err := checkName(op, body.Group); err != nil {
 		return err
 	}

@@ -12,21 +12,32 @@ import (
 	"muster/fsm"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
 const (
-	callFlush = "roster.flush" // RPC to an owner's actor; the body is a log index
+	callFlush rpc.Actor[logIndex, rpc.None] = "roster.flush" // to the owner of the rows
 
 	grace       = 500 * time.Millisecond // for the proposer to send and delete a row
 	stepTimeout = 5 * time.Second
 )
 
+// logIndex is sent as a varint.
+type logIndex uint64
+
+func (i *logIndex) EncodeRPC() []byte { return binary.AppendUvarint(nil, uint64(*i)) }
+
+func (i *logIndex) DecodeRPC(body []byte) error {
+	index, _ := binary.Uvarint(body)
+	*i = logIndex(index)
+	return nil
+}
+
 // Setup registers the job that finds the rows whose proposer has failed, has moved or never learned the outcome.
 func Setup(reg *router.Registry) {
-	reg.OldOnCall(callFlush, func(c *router.Ctx, body []byte, reply func([]byte, error)) {
-		index, _ := binary.Uvarint(body)
-		senderOf(c).flush(c, index, func(err error) { reply(nil, err) })
+	reg.OnCall(callFlush, func(c *router.Ctx, index logIndex, reply func(rpc.None, error)) {
+		senderOf(c).flush(c, uint64(index), func(err error) { reply(rpc.None{}, err) })
 	})
 	reg.Schedule(router.Job{
 		Name: "subscription-outbox", Tables: []fsm.AnyTable{state.Outbox}, FirstRetry: grace, MaxRetry: stepTimeout,
@@ -59,10 +70,9 @@ func sweep(ctx context.Context, r *router.Router) (more bool, err error) {
 	var owners []jid.JID
 	var orphans []string // the account or the route is gone, so no actor would send them
 	for _, o := range overdue() {
-		owner := o.Owner()
-		if _, served := r.HomeOf(owner); served {
-			owners = append(owners, owner)
-		} else if !r.IsUser(owner) && !r.IsRemote(owner) {
+		if _, served := r.HomeOf(o.Owner); served {
+			owners = append(owners, o.Owner)
+		} else if !r.IsUser(o.Owner) && !r.IsRemote(o.Owner) {
 			orphans = append(orphans, o.Key)
 		}
 	}
@@ -80,7 +90,7 @@ func flushAll(ctx context.Context, r *router.Router, owners []jid.JID, index uin
 	errs := make([]error, len(owners))
 	var calls sync.WaitGroup
 	for i, owner := range owners {
-		calls.Go(func() { _, errs[i] = r.OldCall(ctx, owner, callFlush, binary.AppendUvarint(nil, index)) })
+		calls.Go(func() { _, errs[i] = r.Call(ctx, owner, callFlush, logIndex(index)) })
 	}
 	calls.Wait()
 	return cmp.Or(errs...)

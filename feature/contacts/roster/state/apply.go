@@ -300,15 +300,8 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 	}
 	dropApprovals(tx, owner)
 	moveShelved(tx, name, "")
-	tx.Delete(rosterTable, rosterKey(owner))
-	var removed [][]byte
-	tx.Scan(removedTable, rosterPrefix(owner), nil, func(k, _ []byte) bool {
-		removed = append(removed, slices.Clone(k))
-		return true
-	})
-	for _, k := range removed {
-		tx.Delete(removedTable, k)
-	}
+	rosterTable.Delete(tx, name)
+	removedTable.DeleteAll(tx, name)
 	return nil
 }
 

@@ -47,12 +47,12 @@ func restoreUser(tx *fsm.Tx, alias, name string) error {
 		if now == name || user.IsStandIn(now) {
 			continue
 		}
-		own := decodeItem(mustParse(now), k.Value)
+		own := decodeItem(mustParse(now), Rosters.Decode(k.Value))
 		switch local := user.Exists(tx, now); {
 		case local == wasRemote: // the contact has changed clusters, or got an account, without the other side
 			own.Sub, own.Ask, own.Approved, own.PendingIn, own.Request = None, false, false, false, nil
 		case mutual:
-			if err := restoreItem(tx, own.Contact, decodeItem(owner, counterpart), user.OriginalJID(alias), k.Key); err != nil {
+			if err := restoreItem(tx, own.Contact, decodeItem(owner, Rosters.Decode(counterpart)), user.OriginalJID(alias), k.Key); err != nil {
 				return err
 			}
 		case !local && Federated(tx, own.Contact):

@@ -1,15 +1,17 @@
 package state
 
 import (
+	"muster/feature/contacts/roster/state/rosterpb"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
 )
 
 // While a local account has the JID of a peer cluster's user, the subscriptions with the peer's user are shelved.
+// The contact in these keys is a placeholder JID.
 var (
-	shelvedItems    = fsm.NewTable[[]byte, []byte]("roster.shelved", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover)        // user, placeholder JID → item
-	shelvedContacts = fsm.NewTable[[]byte, []byte]("roster.shelved-contacts", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // placeholder JID, user → empty
+	shelvedItems    = fsm.NewTable[itemKey, *rosterpb.ItemRow]("roster.shelved", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover)
+	shelvedContacts = fsm.NewTable[holderKey, fsm.None]("roster.shelved-contacts", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover)
 )
 
 // shelveContact implements fsm.Module.RightsShelved.
@@ -20,24 +22,23 @@ func shelveContact(tx *fsm.Tx, from, to string) error {
 	for _, holder := range holdersOf(tx, from) {
 		item, _ := Own(tx, mustParse(holder), mustParse(from))
 		dropPeerContact(tx, mustParse(holder), item)
-		putShelved(tx, holder, to, fsm.Encode(encodeItem(item)))
+		putShelved(tx, itemKey{holder, to}, encodeItem(item))
 	}
 	return nil
 }
 
 // unshelveContact restores the items under the JID that the peer's user has now, or deletes them if that is "".
 func unshelveContact(tx *fsm.Tx, placeholder, name string) error {
-	for _, key := range fsm.Keys(tx, shelvedContacts, fsm.Prefix(placeholder)) {
-		holder := fsm.SplitKey(key)[1]
-		row := takeShelved(tx, holder, placeholder)
+	for key := range shelvedContacts.Keys(tx, placeholder) {
+		row := takeShelved(tx, itemKey{key.User, placeholder})
 		if name == "" {
 			continue
 		}
 		if user.IsPlaceholder(name) {
-			putShelved(tx, holder, name, row)
+			putShelved(tx, itemKey{key.User, name}, row)
 			continue
 		}
-		if err := putBack(tx, mustParse(holder), decodeItem(mustParse(name), row)); err != nil {
+		if err := putBack(tx, mustParse(key.User), decodeItem(mustParse(name), row)); err != nil {
 			return err
 		}
 	}
@@ -58,22 +59,22 @@ func putBack(tx *fsm.Tx, owner jid.JID, item Item) error {
 
 // moveShelved gives a local user's shelved items to the user's new JID, or deletes them if that is "".
 func moveShelved(tx *fsm.Tx, from, to string) {
-	for _, key := range fsm.Keys(tx, shelvedItems, fsm.Prefix(from)) {
-		placeholder := fsm.SplitKey(key)[1]
-		if row := takeShelved(tx, from, placeholder); to != "" {
-			putShelved(tx, to, placeholder, row)
+	for key := range shelvedItems.Keys(tx, from) {
+		row := takeShelved(tx, key)
+		if to != "" {
+			putShelved(tx, itemKey{to, key.Contact}, row)
 		}
 	}
 }
 
-func putShelved(tx *fsm.Tx, holder, placeholder string, row []byte) {
-	tx.Put(shelvedItems, fsm.Key(holder, placeholder), row)
-	tx.Put(shelvedContacts, fsm.Key(placeholder, holder), nil)
+func putShelved(tx *fsm.Tx, key itemKey, row *rosterpb.ItemRow) {
+	shelvedItems.Put(tx, key, row)
+	shelvedContacts.Add(tx, key.byContact())
 }
 
-func takeShelved(tx *fsm.Tx, holder, placeholder string) []byte {
-	row, _ := tx.Get(shelvedItems, fsm.Key(holder, placeholder))
-	tx.Delete(shelvedItems, fsm.Key(holder, placeholder))
-	tx.Delete(shelvedContacts, fsm.Key(placeholder, holder))
+func takeShelved(tx *fsm.Tx, key itemKey) *rosterpb.ItemRow {
+	row := shelvedItems.Value(tx, key)
+	shelvedItems.Delete(tx, key)
+	shelvedContacts.Delete(tx, key.byContact())
 	return row
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"slices"
 	"sort"
 
@@ -23,12 +22,12 @@ type book struct {
 }
 
 func openBook(tx *fsm.Tx, user jid.JID) *book {
-	b := &book{tx: tx, user: user, row: &rosterpb.RosterRow{}}
-	if !fsm.Load(tx, rosterTable, rosterKey(user), b.row) && tx.Index() > 0 {
+	row, exists := rosterTable.Get(tx, rosterKey(user))
+	if !exists && tx.Index() > 0 {
 		// A version that a client kept from an earlier user of this name is too old for a delta.
-		b.row.Floor = tx.Index() - 1
+		row.Floor = tx.Index() - 1
 	}
-	return b
+	return &book{tx: tx, user: user, row: row}
 }
 
 // put replaces old, the zero Item if there was none, by next. The version rises if the user can see a difference.
@@ -54,7 +53,7 @@ func (b *book) put(old, next Item) error {
 	}
 	indexApproval(b.tx, b.user, next.Contact, old.Approved, next.Approved)
 	indexHolder(b.tx, b.user, next.Contact)
-	b.tx.Save(Rosters, itemKey(b.user, next.Contact), encodeItem(next))
+	Rosters.Put(b.tx, keyOf(b.user, next.Contact), encodeItem(next))
 	b.save()
 	return nil
 }
@@ -76,7 +75,7 @@ func (b *book) drop(old Item) {
 	if old.Hidden {
 		b.row.Hidden--
 		if b.row.Hidden == 0 && !user.Exists(b.tx, b.user.String()) {
-			b.tx.Delete(rosterTable, rosterKey(b.user)) // requests were all that there was
+			rosterTable.Delete(b.tx, rosterKey(b.user)) // requests were all that there was
 			return
 		}
 		b.save()
@@ -84,7 +83,7 @@ func (b *book) drop(old Item) {
 	}
 	b.row.Contacts--
 	b.row.Removed++
-	b.tx.Put(removedTable, removedKey(b.user, b.bump()), []byte(old.Contact.String()))
+	removedTable.Put(b.tx, removedKey{rosterKey(b.user), b.bump()}, old.Contact.String())
 	if b.row.Removed > MaxRemoved {
 		b.forgetOldest()
 	}
@@ -92,16 +91,10 @@ func (b *book) drop(old Item) {
 }
 
 func (b *book) forgetOldest() {
-	var oldest []byte
-	prefix := rosterPrefix(b.user)
-	b.tx.Scan(removedTable, prefix, nil, func(k, _ []byte) bool {
-		oldest = slices.Clone(k)
-		return false
-	})
-	if oldest != nil {
-		b.tx.Delete(removedTable, oldest)
+	if oldest, _, ok := removedTable.Range(b.tx, rosterKey(b.user)).First(); ok {
+		removedTable.Delete(b.tx, oldest)
 		b.row.Removed--
-		b.row.Floor = binary.BigEndian.Uint64(oldest[len(prefix):])
+		b.row.Floor = oldest.Revision
 	}
 }
 
@@ -120,7 +113,7 @@ func (b *book) bump() uint64 {
 	return b.row.Version
 }
 
-func (b *book) save() { b.tx.Save(rosterTable, rosterKey(b.user), b.row) }
+func (b *book) save() { rosterTable.Put(b.tx, rosterKey(b.user), b.row) }
 
 // differs reports whether a client sees a difference between two items.
 func differs(a, b Item) bool {
@@ -159,18 +152,17 @@ func Missed(r fsm.Reader, user jid.JID, since uint64) (deltas []Delta, ok bool) 
 
 func deltasSince(r fsm.Reader, user jid.JID, since uint64) (deltas []Delta) {
 	last := map[jid.JID]int{}
-	prefix := rosterPrefix(user)
-	r.Scan(removedTable, prefix, removedKey(user, since+1), func(k, v []byte) bool {
-		d := Delta{Item: Item{Contact: mustParse(string(v)), Revision: binary.BigEndian.Uint64(k[len(prefix):])}, Removed: true}
+	name := rosterKey(user)
+	for key, contact := range removedTable.Range(r, name).From(removedKey{name, since + 1}).All() {
+		d := Delta{Item: Item{Contact: mustParse(contact), Revision: key.Revision}, Removed: true}
 		if at, again := last[d.Item.Contact]; again {
 			deltas[at] = d
 		} else {
 			last[d.Item.Contact] = len(deltas)
 			deltas = append(deltas, d)
 		}
-		return true
-	})
-	for _, i := range collect(r, user, func(i *Item) bool { return !i.Hidden }) {
+	}
+	for _, i := range OwnItems(r, user) {
 		at, removed := last[i.Contact]
 		switch {
 		case removed:
@@ -184,46 +176,28 @@ func deltasSince(r fsm.Reader, user jid.JID, since uint64) (deltas []Delta) {
 }
 
 func loadRoster(r fsm.Reader, user jid.JID) *rosterpb.RosterRow {
-	var row rosterpb.RosterRow
-	fsm.Load(r, rosterTable, rosterKey(user), &row)
-	return &row
+	return rosterTable.Value(r, rosterKey(user))
 }
 
-func collect(r fsm.Reader, user jid.JID, want func(*Item) bool) []Item {
-	var out []Item
-	prefix := rosterPrefix(user)
-	r.Scan(Rosters, prefix, nil, func(k, v []byte) bool {
-		i := decodeItem(mustParse(string(k[len(prefix):])), v)
-		if want(&i) {
+func collect(r fsm.Reader, user jid.JID, want func(*Item) bool) (out []Item) {
+	for key, row := range Rosters.All(r, rosterKey(user)) {
+		if i := decodeItem(mustParse(key.Contact), row); want(&i) {
 			out = append(out, i)
 		}
-		return true
-	})
+	}
 	return out
 }
 
-func rosterKey(user jid.JID) []byte    { return []byte(user.Bare().String()) }
-func rosterPrefix(user jid.JID) []byte { return fsm.Prefix(user.Bare().String()) }
+func rosterKey(user jid.JID) string { return user.Bare().String() }
 
-func itemKey(user, contact jid.JID) []byte {
-	return fsm.Key(user.Bare().String(), contact.Bare().String())
-}
+func keyOf(user, contact jid.JID) itemKey { return itemKey{rosterKey(user), rosterKey(contact)} }
 
-func splitItemKey(k []byte) (user, contact jid.JID) {
-	parts := fsm.SplitKey(k)
-	return mustParse(parts[0]), mustParse(parts[1])
-}
-
-func removedKey(user jid.JID, revision uint64) []byte {
-	return binary.BigEndian.AppendUint64(rosterPrefix(user), revision)
-}
+func (k itemKey) byContact() holderKey { return holderKey{k.Contact, k.User} }
 
 // mustParse parses an address out of a row, where only normalised ones get.
 func mustParse(s string) jid.JID { return jid.MustParse(s) }
 
-func decodeItem(contact jid.JID, b []byte) Item {
-	var row rosterpb.ItemRow
-	fsm.Decode(Rosters, b, &row)
+func decodeItem(contact jid.JID, row *rosterpb.ItemRow) Item {
 	return Item{
 		Contact: contact, Name: row.Name, Groups: row.Groups, Sub: Sub(row.Sub), Ask: row.Ask, Approved: row.Approved,
 		PendingIn: row.PendingIn, Request: row.Request, Revision: row.Revision, Hidden: row.Hidden,

@@ -1,6 +1,7 @@
 package state
 
 import (
+	"iter"
 	"slices"
 
 	"google.golang.org/protobuf/types/known/emptypb"
@@ -14,9 +15,12 @@ import (
 // remoteHolders indexes the items of contacts without a local account, who have no roster here that would lead to them.
 // IndexEntry builds it in steps, and every write updates it from the first step on.
 var (
-	remoteHolders = fsm.NewTable[[]byte, []byte]("roster.holders", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // contact, user → empty
-	holdersKey    = []byte("/built")                                                                                                    // → key in rosterTable of the next roster to index; empty when all are
+	holderTable   = fsm.NewTable[string, string]("roster.holders", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover)
+	remoteHolders = holderTable.As[holderKey, fsm.None]()
 )
+
+// progressKey is the row of holderTable with the owner of the next roster to index. It is empty when all are indexed.
+const progressKey = "/built"
 
 const indexStep = 1000 // an IndexEntry ends with the roster that reaches this many rows
 
@@ -26,54 +30,52 @@ func IndexEntry() *log.Entry { return log.New(log.RosterIndex, &emptypb.Empty{})
 // Indexed reports whether the index of remote contacts is complete. Until then, renaming or deleting a peer cluster's
 // user costs one read for each remaining roster.
 func Indexed(r fsm.Reader) bool {
-	next, started := r.Get(remoteHolders, holdersKey)
-	return started && len(next) == 0
+	next, started := holderTable.Get(r, progressKey)
+	return started && next == ""
 }
 
-// eachUnindexed calls fn for the owners of the rosters that the index does not cover yet, until it returns false.
-func eachUnindexed(tx *fsm.Tx, fn func(owner jid.JID) bool) {
-	if next, _ := tx.Get(remoteHolders, holdersKey); !Indexed(tx) {
-		tx.Scan(rosterTable, nil, next, func(k, _ []byte) bool { return fn(mustParse(string(k))) })
+// unindexed iterates over the owners of the rosters that the index does not cover yet.
+func unindexed(tx *fsm.Tx) iter.Seq[string] {
+	if Indexed(tx) {
+		return func(func(string) bool) {}
 	}
+	return rosterTable.Range(tx).From(holderTable.Value(tx, progressKey)).Keys()
 }
 
 func indexHolders(tx *fsm.Tx, _ *log.Entry) error {
-	var next []byte
-	rows := 0
-	eachUnindexed(tx, func(owner jid.JID) bool {
-		if rows++; rows > indexStep {
-			next = rosterKey(owner)
-			return false
+	next, rows := "", 0
+	for owner := range unindexed(tx) {
+		rows++
+		if rows > indexStep {
+			next = owner
+			break
 		}
-		for _, key := range fsm.Keys(tx, Rosters, rosterPrefix(owner)) {
-			if p := fsm.SplitKey(key); !user.Exists(tx, p[1]) {
-				tx.Put(remoteHolders, fsm.Key(p[1], p[0]), nil)
+
+		for key := range Rosters.Keys(tx, owner) {
+			if !user.Exists(tx, key.Contact) {
+				remoteHolders.Add(tx, key.byContact())
 			}
 			rows++
 		}
-		return true
-	})
-	tx.Put(remoteHolders, holdersKey, next)
+	}
+	holderTable.Put(tx, progressKey, next)
 	return nil
 }
 
-func indexStarted(tx *fsm.Tx) bool {
-	_, ok := tx.Get(remoteHolders, holdersKey)
-	return ok
-}
+func indexStarted(tx *fsm.Tx) bool { return holderTable.Has(tx, progressKey) }
 
 func indexHolder(tx *fsm.Tx, owner, contact jid.JID) {
 	if indexStarted(tx) && !user.Exists(tx, contact.String()) {
-		tx.Put(remoteHolders, itemKey(contact, owner), nil)
+		remoteHolders.Add(tx, keyOf(owner, contact).byContact())
 	}
 }
 
 // deleteItem deletes an item's row and its index entries.
 func deleteItem(tx *fsm.Tx, owner jid.JID, i Item) {
-	tx.Delete(Rosters, itemKey(owner, i.Contact))
+	Rosters.Delete(tx, keyOf(owner, i.Contact))
 	indexApproval(tx, owner, i.Contact, i.Approved, false)
 	if indexStarted(tx) {
-		tx.Delete(remoteHolders, itemKey(i.Contact, owner))
+		remoteHolders.Delete(tx, keyOf(owner, i.Contact).byContact())
 	}
 }
 
@@ -83,16 +85,19 @@ func holdersOf(tx *fsm.Tx, name string) (all []string) {
 		return nil
 	}
 	contact := mustParse(name)
-	check := func(holder jid.JID) bool {
-		if item, _ := Own(tx, holder, contact); item.State() != (State{}) {
-			all = append(all, holder.String())
+	check := func(holder string) {
+		if item, _ := Own(tx, mustParse(holder), contact); item.State() != (State{}) {
+			all = append(all, holder)
 		}
-		return true
 	}
-	eachUnindexed(tx, check)
-	for _, key := range slices.Concat(fsm.Keys(tx, remoteHolders, fsm.Prefix(name)), fsm.Keys(tx, approvals, fsm.Prefix(name))) {
-		_, holder := splitItemKey(key)
+	for holder := range unindexed(tx) {
 		check(holder)
+	}
+	for key := range remoteHolders.Keys(tx, name) {
+		check(key.User)
+	}
+	for key := range approvals.Keys(tx, name) {
+		check(key.User)
 	}
 	slices.Sort(all)
 	return slices.Compact(all)

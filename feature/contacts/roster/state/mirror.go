@@ -10,12 +10,12 @@ import (
 // of all rosters, so log handlers must not call it.
 func Holders(r fsm.Reader, contacts map[jid.JID]bool) map[jid.JID][]jid.JID {
 	all := map[jid.JID][]jid.JID{}
-	r.Scan(Rosters, nil, nil, func(k, v []byte) bool {
-		if owner, contact := splitItemKey(k); contacts[contact] && decodeItem(contact, v).State() != (State{}) {
-			all[contact] = append(all[contact], owner)
+	for key, row := range Rosters.As[itemKey, []byte]().All(r) {
+		contact := mustParse(key.Contact)
+		if contacts[contact] && decodeItem(contact, Rosters.Decode(row)).State() != (State{}) {
+			all[contact] = append(all[contact], mustParse(key.User))
 		}
-		return true
-	})
+	}
 	return all
 }
 

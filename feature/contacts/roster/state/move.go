@@ -25,7 +25,8 @@ func Snapshot(r fsm.Reader, owner jid.JID) []byte {
 
 // Unchanged is the condition that a roster is still as it is now.
 func Unchanged(r fsm.Reader, owner jid.JID) fsm.Condition {
-	return fsm.Condition{Table: rosterTable, Key: rosterKey(owner), Tag: fsm.TagOf(r, rosterTable, rosterKey(owner))}
+	key := rosterTable.EncodeKey(rosterKey(owner))
+	return fsm.Condition{Table: rosterTable, Key: key, Tag: fsm.TagOf(r, rosterTable, key)}
 }
 
 // Adopt gives a user who moves here the roster of a Snapshot, within another module's entry. It writes only the
@@ -120,14 +121,12 @@ func departUser(tx *fsm.Tx, name string) error {
 	for _, i := range collect(tx, owner, func(*Item) bool { return true }) {
 		deleteItem(tx, owner, i)
 		if _, ok := Own(tx, i.Contact, owner); ok && indexStarted(tx) {
-			tx.Put(remoteHolders, itemKey(owner, i.Contact), nil)
+			remoteHolders.Add(tx, keyOf(i.Contact, owner).byContact())
 		}
 	}
 	moveShelved(tx, name, "")
-	tx.Delete(rosterTable, rosterKey(owner))
-	for _, key := range fsm.Keys(tx, removedTable, rosterPrefix(owner)) {
-		tx.Delete(removedTable, key)
-	}
+	rosterTable.Delete(tx, rosterKey(owner))
+	removedTable.DeleteAll(tx, rosterKey(owner))
 	return nil
 }
 
@@ -135,7 +134,7 @@ func departUser(tx *fsm.Tx, name string) error {
 func renameContact(tx *fsm.Tx, oldName, newName string, contacts []string) error {
 	holders := slices.Concat(contacts, holdersOf(tx, oldName))
 	for _, key := range unsubscribed.Rows(tx, oldName) {
-		holders = append(holders, fsm.SplitKey(key)[0])
+		holders = append(holders, Rosters.DecodeKey(key).User)
 	}
 	for _, holder := range holders {
 		if err := replaceContact(tx, mustParse(holder), mustParse(oldName), mustParse(newName)); err != nil {
@@ -173,7 +172,7 @@ func deleteContact(tx *fsm.Tx, name string, contacts []string) error {
 		return nil
 	}
 	for _, key := range unsubscribed.Rows(tx, name) { // requests that were in transit, and pre-approvals
-		holder, _ := splitItemKey(key)
+		holder := mustParse(Rosters.DecodeKey(key).User)
 		if item, ok := Own(tx, holder, deleted); ok && item.State() != (State{}) {
 			openBook(tx, holder).drop(item)
 		}
@@ -183,9 +182,8 @@ func deleteContact(tx *fsm.Tx, name string, contacts []string) error {
 
 // Removed returns the contacts that were most recently removed from a roster.
 func Removed(r fsm.Reader, owner jid.JID) (all []jid.JID) {
-	r.Scan(removedTable, rosterPrefix(owner), nil, func(_, v []byte) bool {
-		all = append(all, mustParse(string(v)))
-		return true
-	})
+	for contact := range removedTable.Values(r, rosterKey(owner)) {
+		all = append(all, mustParse(contact))
+	}
 	return all
 }

@@ -1,10 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
-	"slices"
-	"strings"
-
 	"muster/feature/contacts/roster/state/rosterpb"
 	"muster/fsm"
 	"muster/internal/jid"
@@ -13,59 +9,54 @@ import (
 
 // Outbox holds the subscription stanzas that follow from applied entries, until package outbox has sent them.
 // A row's owner is the JID whose request caused it, also if the row is an automatic answer to that JID.
-var Outbox = fsm.NewTable[[]byte, []byte]("roster.outbox", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(log.SubscriptionOutbox) // owner, log index, position → OutboxRow
+var Outbox = fsm.NewTable[outboxKey, *rosterpb.OutboxRow]("roster.outbox", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(log.SubscriptionOutbox)
+
+type outboxKey struct {
+	Owner    string
+	Index    uint64
+	Position uint32 // the entries of one log record share its index
+}
 
 // Outgoing is a row of the Outbox.
 type Outgoing struct {
 	Stanza
-	Key   string
-	XML   []byte // the sender's own stanza; empty for one of the server
-	Index uint64 // of the entry
-	Time  int64  // of the entry, Unix nanoseconds
-}
-
-// Owner returns the JID whose actor sends the stanza.
-func (o Outgoing) Owner() jid.JID {
-	name, _, _ := strings.Cut(o.Key, "\x00")
-	return mustParse(name)
+	Owner jid.JID // whose actor sends the stanza
+	Key   string  // as stored
+	XML   []byte  // the sender's own stanza; empty for one of the server
+	Index uint64  // of the entry
+	Time  int64   // of the entry, Unix nanoseconds
 }
 
 // moveToOutbox stores the outcome's stanzas. own is the XML of the one that the owner sent.
 func (f *flow) moveToOutbox(owner jid.JID, own []byte) {
-	prefix := binary.BigEndian.AppendUint64(rosterPrefix(owner), f.tx.Index())
-
-	var position uint32 // the entries of one log record share its index
-	f.tx.Scan(Outbox, prefix, nil, func(_, _ []byte) bool {
-		position++
-		return true
-	})
+	key := outboxKey{Owner: rosterKey(owner), Index: f.tx.Index()}
+	key.Position = uint32(Outbox.Range(f.tx, key.Owner).Under(key.Index).Count())
 
 	for _, s := range f.out.Stanzas {
 		row := &rosterpb.OutboxRow{Stanza: encodeStanza(s), Index: f.tx.Index(), Time: f.tx.Time().UnixNano()}
 		if !s.Auto {
 			row.Xml = own
 		}
-		f.tx.Save(Outbox, binary.BigEndian.AppendUint32(slices.Clone(prefix), position), row)
-		position++
+		Outbox.Put(f.tx, key, row)
+		key.Position++
 	}
 	f.out.Stanzas = nil
 }
 
 // Unsent returns an owner's rows of the Outbox in log order.
-func Unsent(r fsm.Reader, owner jid.JID) []Outgoing { return outgoing(r, rosterPrefix(owner)) }
+func Unsent(r fsm.Reader, owner jid.JID) []Outgoing {
+	return Outbox.Range(r, rosterKey(owner)).Map(outgoing)
+}
 
 // AllUnsent returns the whole Outbox, sorted by owner.
-func AllUnsent(r fsm.Reader) []Outgoing { return outgoing(r, nil) }
+func AllUnsent(r fsm.Reader) []Outgoing { return Outbox.Range(r).Map(outgoing) }
 
-func outgoing(r fsm.Reader, prefix []byte) (all []Outgoing) {
-	for key, row := range fsm.Rows[rosterpb.OutboxRow](r, Outbox, prefix) {
-		s := row.Stanza
-		all = append(all, Outgoing{
-			Type: Type(s.Type), From: mustParse(s.From), To: mustParse(s.To), Local: s.Local, Auto: s.Auto,
-			Key: string(key), XML: row.Xml, Index: row.Index, Time: row.Time,
-		})
+func outgoing(key outboxKey, row *rosterpb.OutboxRow) Outgoing {
+	s := row.Stanza
+	return Outgoing{
+		Type: Type(s.Type), From: mustParse(s.From), To: mustParse(s.To), Local: s.Local, Auto: s.Auto,
+		Owner: mustParse(key.Owner), Key: string(Outbox.EncodeKey(key)), XML: row.Xml, Index: row.Index, Time: row.Time,
 	}
-	return all
 }
 
 // SentEntry deletes rows of the Outbox. It is idempotent.
@@ -78,8 +69,9 @@ func SentEntry(keys []string) *log.Entry {
 }
 
 func deleteSent(tx *fsm.Tx, body *rosterpb.Sent) error {
+	stored := Outbox.Bytes()
 	for _, key := range body.Keys {
-		tx.Delete(Outbox, key)
+		stored.Delete(tx, key)
 	}
 	return nil
 }

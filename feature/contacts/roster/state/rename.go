@@ -16,7 +16,7 @@ var unsubscribed = fsm.NewMentions("roster.mentions", user.SinceRename, Rosters,
 	if subOf(value) != None {
 		return nil
 	}
-	return fsm.SplitKey(key)[1:]
+	return []string{Rosters.DecodeKey(key).Contact}
 })
 
 // subField is the number of the field sub in rosterpb.ItemRow.
@@ -39,8 +39,7 @@ func renameUser(tx *fsm.Tx, oldName, newName string) error {
 	moveShelved(tx, oldName, newName)
 	var holders []jid.JID
 	for _, key := range unsubscribed.Rows(tx, oldName) {
-		holder, _ := splitItemKey(key)
-		holders = append(holders, holder)
+		holders = append(holders, mustParse(Rosters.DecodeKey(key).User))
 	}
 	for _, i := range items {
 		holders = append(holders, i.Contact)
@@ -69,7 +68,7 @@ func renameUser(tx *fsm.Tx, oldName, newName string) error {
 			return err
 		}
 	}
-	if _, had := tx.Get(rosterTable, rosterKey(from)); had {
+	if rosterTable.Has(tx, rosterKey(from)) {
 		b.row.Version = version
 		b.row.Floor = b.bump()
 		b.save()

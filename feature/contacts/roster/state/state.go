@@ -35,18 +35,27 @@ var (
 		"Maximum unanswered presence subscription requests that a user can have from senders who are not in the user's roster. Further requests are dropped. A local sender's request is dropped only if requests from local senders alone reach the limit.")
 )
 
-// Tables of this module.
+// Tables of this module. rosterTable has each user's version and counters, and removedTable the removed contacts.
 var (
-	Rosters      = fsm.NewTable[[]byte, []byte]("roster.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))   // user, contact → item
-	rosterTable  = fsm.NewTable[[]byte, []byte]("roster.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → version and counters
-	removedTable = fsm.NewTable[[]byte, []byte]("roster.removed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user, revision (eight bytes, big-endian) → contact
+	Rosters      = fsm.NewTable[itemKey, *rosterpb.ItemRow]("roster.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
+	rosterTable  = fsm.NewTable[string, *rosterpb.RosterRow]("roster.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))
+	removedTable = fsm.NewTable[removedKey, string]("roster.removed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))
+)
+
+type (
+	itemKey    struct{ User, Contact string }
+	holderKey  struct{ Contact, User string } // in an index of items by contact
+	removedKey struct {
+		User     string
+		Revision uint64
+	}
 )
 
 // Module returns the module of rosters.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/contacts/roster/state",
-		Tables: []fsm.AnyTable{Rosters, rosterTable, removedTable, approvals, unsubscribed.Table, remoteHolders, shelvedItems, shelvedContacts, Outbox},
+		Tables: []fsm.AnyTable{Rosters, rosterTable, removedTable, approvals, unsubscribed.Table, holderTable, shelvedItems, shelvedContacts, Outbox},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.RosterSet:     fsm.HandleEntry(setItem),
 			log.RosterIndex:   indexHolders,
@@ -157,11 +166,11 @@ type Watch struct{ Watcher, Subject jid.JID }
 
 // Own returns a contact that a user's roster holds, hidden or not. See Get for what clients see.
 func Own(r fsm.Reader, user, contact jid.JID) (Item, bool) {
-	b, ok := r.Get(Rosters, itemKey(user, contact))
+	row, ok := Rosters.Get(r, keyOf(user, contact))
 	if !ok {
 		return Item{}, false
 	}
-	return decodeItem(contact.Bare(), b), true
+	return decodeItem(contact.Bare(), row), true
 }
 
 // Version returns the version of a user's roster; 0 if it never held anything.
@@ -173,11 +182,7 @@ func OwnItems(r fsm.Reader, user jid.JID) []Item {
 }
 
 // CountOwn returns the number of OwnItems of a bare JID.
-func CountOwn(r fsm.Reader, bare string) int {
-	var row rosterpb.RosterRow
-	fsm.Load(r, rosterTable, []byte(bare), &row)
-	return int(row.Contacts)
-}
+func CountOwn(r fsm.Reader, bare string) int { return int(rosterTable.Value(r, bare).Contacts) }
 
 // Pending returns the items that hold an unanswered request, hidden ones
 // included. It is quick if there are none.
@@ -204,15 +209,14 @@ type itemChange struct {
 }
 
 func decodeChange(c fsm.Change) *itemChange {
-	user, contact := splitItemKey(c.Key)
-	d := &itemChange{user: user}
-	if c.Before != nil {
-		i := decodeItem(contact, c.Before)
-		d.before = &i
+	key := Rosters.KeyOf(c)
+	contact := mustParse(key.Contact)
+	d := &itemChange{user: mustParse(key.User)}
+	if row, ok := Rosters.Before(c); ok {
+		d.before = new(decodeItem(contact, row))
 	}
-	if c.After != nil {
-		i := decodeItem(contact, c.After)
-		d.after = &i
+	if row, ok := Rosters.After(c); ok {
+		d.after = new(decodeItem(contact, row))
 	}
 	return d
 }

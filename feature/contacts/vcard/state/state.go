@@ -17,8 +17,8 @@ import (
 // MaxCard is the size of a vCard in bytes: room for a small picture.
 const MaxCard = 128 << 10
 
-// Cards is the table of vCards.
-var Cards = fsm.NewTable[[]byte, []byte]("vcard.cards", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user → vCard element
+// Cards holds each user's vCard element.
+var Cards = fsm.NewTable[string, []byte]("vcard.cards", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
 
 // Module returns the module of vCards.
 func Module() fsm.Module {
@@ -37,7 +37,7 @@ func SetEntry(u jid.JID, xml []byte) *log.Entry {
 }
 
 // Get returns a user's vCard element as it was stored.
-func Get(r fsm.Reader, u jid.JID) ([]byte, bool) { return r.Get(Cards, []byte(u.Bare().String())) }
+func Get(r fsm.Reader, u jid.JID) ([]byte, bool) { return Cards.Get(r, u.Bare().String()) }
 
 // DecodeChange tells whose vCard changed; xml is nil if it was forgotten. ok is
 // false for a change of another table.
@@ -45,12 +45,13 @@ func DecodeChange(c fsm.Change) (u jid.JID, xml []byte, ok bool) {
 	if c.Table != Cards {
 		return jid.JID{}, nil, false
 	}
-	return jid.MustParse(string(c.Key)), c.After, true
+	xml, _ = Cards.After(c)
+	return jid.MustParse(Cards.KeyOf(c)), xml, true
 }
 
 // DeleteUser forgets a user's vCard; it is for user.Module.
 func DeleteUser(tx *fsm.Tx, name string) error {
-	tx.Delete(Cards, []byte(name))
+	Cards.Delete(tx, name)
 	return nil
 }
 
@@ -60,10 +61,7 @@ func set(tx *fsm.Tx, body *vcardpb.Set) error {
 		return fault.New(fault.NotFound, "vcard.set", body.User, "no such user")
 	case len(body.Xml) > MaxCard:
 		return fault.New(fault.TooLarge, "vcard.set", body.User, "the vCard is too large; use a smaller picture")
-	case len(body.Xml) == 0:
-		tx.Delete(Cards, []byte(body.User))
-	default:
-		tx.Put(Cards, []byte(body.User), body.Xml)
 	}
+	Cards.PutOrDelete(tx, body.User, body.Xml, len(body.Xml) > 0)
 	return nil
 }

@@ -128,11 +128,11 @@ func checkShift(tx *fsm.Tx, d Duty, holders []Holder, body *dutiespb.Shift) erro
 }
 
 func shift(tx *fsm.Tx, body *dutiespb.Shift) error {
-	var row dutiespb.Row
-	if !fsm.Load(tx, Duties, []byte(body.Duty), &row) {
+	row, exists := Duties.Get(tx, body.Duty)
+	if !exists {
 		return errNoDuty.New(body.Duty, body.Duty)
 	}
-	d := decode(tx, body.Duty, &row)
+	d := decode(tx, body.Duty, row)
 	holders := d.Holders(tx)
 	if err := checkShift(tx, d, holders, body); err != nil {
 		return err
@@ -165,6 +165,6 @@ func shift(tx *fsm.Tx, body *dutiespb.Shift) error {
 			row.Ends = append(row.Ends, &dutiespb.End{Account: []byte(account.ID()), Until: until})
 		}
 	}
-	tx.Save(Duties, []byte(body.Duty), &row)
+	Duties.Put(tx, body.Duty, row)
 	return nil
 }

@@ -9,6 +9,7 @@ package state
 import (
 	"cmp"
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"time"
 
@@ -30,7 +31,7 @@ const MaxDuties = 500
 
 // Tables of this module.
 var (
-	Duties = fsm.NewTable[[]byte, []byte]("duties.duties", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID → Row
+	Duties = fsm.NewTable[string, *dutiespb.Row]("duties.duties", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // by bare JID
 	byID   = compliance.DutyIDs
 )
 
@@ -71,11 +72,11 @@ func decode(r fsm.Reader, name string, row *dutiespb.Row) Duty {
 
 // Get returns the duty with a bare JID.
 func Get(r fsm.Reader, name string) (Duty, bool) {
-	var row dutiespb.Row
-	if !fsm.Load(r, Duties, []byte(name), &row) {
+	row, ok := Duties.Get(r, name)
+	if !ok {
 		return Duty{}, false
 	}
-	return decode(r, name, &row), true
+	return decode(r, name, row), true
 }
 
 // Find is Get with a NotFound fault.
@@ -91,8 +92,8 @@ func idKey(id uint64) []byte { return binary.BigEndian.AppendUint64(nil, id) }
 
 // All returns the duties in order of JID.
 func All(r fsm.Reader) (all []Duty) {
-	for _, key := range fsm.Keys(r, Duties, nil) {
-		if d, ok := Get(r, string(key)); ok { // outside a handler, it may just have been deleted
+	for _, name := range slices.Collect(Duties.Keys(r)) {
+		if d, ok := Get(r, name); ok { // outside a handler, it may just have been deleted
 			all = append(all, d)
 		}
 	}
@@ -100,19 +101,12 @@ func All(r fsm.Reader) (all []Duty) {
 }
 
 // Any reports whether the cluster has a duty.
-func Any(r fsm.Reader) (found bool) {
-	r.Scan(Duties, nil, nil, func(_, _ []byte) bool {
-		found = true
-		return false
-	})
-	return found
-}
+func Any(r fsm.Reader) bool { return !Duties.Range(r).Empty() }
 
 // GroupsInChange returns the ID of a duty's group before and after a change of the table Duties; "" without a row.
 func GroupsInChange(c fsm.Change) (before, after string) {
-	var old, next dutiespb.Row
-	fsm.Decode(Duties, c.Before, &old)
-	fsm.Decode(Duties, c.After, &next)
+	old, _ := Duties.Before(c)
+	next, _ := Duties.After(c)
 	return old.Group, next.Group
 }
 
@@ -133,8 +127,7 @@ func DeleteEntry(duty jid.JID) *log.Entry {
 }
 
 func put(tx *fsm.Tx, body *dutiespb.Put) error {
-	var row dutiespb.Row
-	exists := fsm.Load(tx, Duties, []byte(body.Jid), &row)
+	row, exists := Duties.Get(tx, body.Jid)
 	row.Group = cmp.Or(body.Group, row.Group)
 	row.AnswerTime = cmp.Or(body.AnswerTime, row.AnswerTime)
 	row.Revision = tx.Index()
@@ -148,10 +141,10 @@ func put(tx *fsm.Tx, body *dutiespb.Put) error {
 	case !groupExists || g.IsWallGroup() || groups.IsHolders(g.ID):
 		return errBadGroup.New("group")
 	case body.Create:
-		return create(tx, body, &row)
+		return create(tx, body, row)
 	}
 
-	tx.Save(Duties, []byte(body.Jid), &row)
+	Duties.Put(tx, body.Jid, row)
 	if body.Name == "" {
 		return nil
 	}
@@ -159,7 +152,7 @@ func put(tx *fsm.Tx, body *dutiespb.Put) error {
 }
 
 func create(tx *fsm.Tx, body *dutiespb.Put, row *dutiespb.Row) error {
-	if len(fsm.Keys(tx, Duties, nil)) >= MaxDuties {
+	if Duties.Range(tx).Count() >= MaxDuties {
 		return errTooMany.New(body.Jid, strconv.Itoa(MaxDuties))
 	}
 	if err := user.CreateDuty(tx, body.Jid, body.Name); err != nil {
@@ -167,7 +160,7 @@ func create(tx *fsm.Tx, body *dutiespb.Put, row *dutiespb.Row) error {
 	}
 
 	row.Id = tx.Number()
-	tx.Save(Duties, []byte(body.Jid), row)
+	Duties.Put(tx, body.Jid, row)
 	tx.Put(byID, idKey(row.Id), []byte(body.Jid))
 	return groups.Update{ID: Duty{ID: row.Id}.HolderGroup(), Name: "holders of " + body.Name}.Apply(tx)
 }
@@ -181,7 +174,7 @@ func remove(tx *fsm.Tx, body *dutiespb.Delete) error {
 		return err
 	}
 
-	tx.Delete(Duties, []byte(body.Jid))
+	Duties.Delete(tx, body.Jid)
 	if tx.Version() < log.DutyParties {
 		tx.Delete(byID, idKey(d.ID))
 	}

@@ -36,21 +36,14 @@ func listOf(r fsm.Reader, u jid.JID, browsers bool) (all []Service) {
 
 // Each calls fn for the registrations of all users.
 func Each(r fsm.Reader, fn func(u jid.JID, s Service)) {
-	r.Scan(Services, nil, nil, func(k, v []byte) bool {
-		fn(jid.MustParse(fsm.SplitKey(k)[0]), decode(k, v))
-		return true
-	})
+	for key, row := range Services.All(r) {
+		fn(jid.MustParse(key.User), decode(key, row))
+	}
 }
 
 // Any reports whether any user has a registration.
-func Any(r fsm.Reader) (found bool) {
-	r.Scan(Services, nil, nil, func(_, _ []byte) bool { found = true; return false })
-	return found
-}
+func Any(r fsm.Reader) bool { return !Services.Range(r).Empty() }
 
-func decode(k, v []byte) Service {
-	var row pushpb.Row
-	fsm.Decode(Services, v, &row)
-	parts := fsm.SplitKey(k)
-	return Service{JID: jid.MustParse(parts[1]), Node: parts[2], Resource: row.Resource, Options: row.Options, Browser: row.Browser, index: row.Index}
+func decode(key serviceKey, row *pushpb.Row) Service {
+	return Service{JID: jid.MustParse(key.Service), Node: key.Node, Resource: row.Resource, Options: row.Options, Browser: row.Browser, index: row.Index}
 }

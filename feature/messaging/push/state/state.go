@@ -5,12 +5,14 @@
 package state
 
 import (
+	"cmp"
 	"muster/feature/messaging/push/state/pushpb"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
+	"slices"
 )
 
 // Limits of one user.
@@ -20,8 +22,10 @@ const (
 	maxNode     = 1023    // bytes
 )
 
-// Services is the table of services, for watching: user, service, node → Row.
-var Services = fsm.NewTable[[]byte, []byte]("push.services", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))
+type serviceKey struct{ User, Service, Node string }
+
+// Services holds the registrations.
+var Services = fsm.NewTable[serviceKey, *pushpb.Row]("push.services", fsm.ByKey(1, fsm.WithAccount, fsm.Credential))
 
 // Module returns the module of push notifications.
 func Module() fsm.Module {
@@ -59,17 +63,12 @@ func List(r fsm.Reader, u jid.JID) (all []Service) { return listOf(r, u, false) 
 
 // Registered reports whether a user's registration still exists.
 func Registered(r fsm.Reader, u jid.JID, s Service) bool {
-	_, ok := r.Get(Services, fsm.Key(u.Bare().String(), s.JID.String(), s.Node))
-	return ok
+	return Services.Has(r, s.key(u.Bare().String()))
 }
 
-func list(r fsm.Reader, name string) (all []Service) {
-	r.Scan(Services, fsm.Prefix(name), nil, func(k, v []byte) bool {
-		all = append(all, decode(k, v))
-		return true
-	})
-	return all
-}
+func (s Service) key(user string) serviceKey { return serviceKey{user, s.JID.String(), s.Node} }
+
+func list(r fsm.Reader, name string) []Service { return Services.Range(r, name).Map(decode) }
 
 func set(tx *fsm.Tx, body *pushpb.Set) error {
 	service, err := jid.Parse(body.Service)
@@ -84,7 +83,7 @@ func set(tx *fsm.Tx, body *pushpb.Set) error {
 	if !body.Enable {
 		for _, s := range list(tx, body.User) {
 			if s.JID == service && (body.Node == "" || s.Node == body.Node) {
-				tx.Delete(Services, fsm.Key(body.User, s.JID.String(), s.Node))
+				Services.Delete(tx, s.key(body.User))
 			}
 		}
 		return nil
@@ -92,23 +91,16 @@ func set(tx *fsm.Tx, body *pushpb.Set) error {
 	if tx.Version() < BrowsersSince {
 		body.Browser = nil
 	}
-	tx.Save(Services, fsm.Key(body.User, service.String(), body.Node), &pushpb.Row{Resource: body.Resource, Options: body.Options, Browser: body.Browser, Index: tx.Index()})
+	Services.Put(tx, serviceKey{body.User, service.String(), body.Node}, &pushpb.Row{Resource: body.Resource, Options: body.Options, Browser: body.Browser, Index: tx.Index()})
 	if all := list(tx, body.User); len(all) > MaxServices {
-		first := all[0]
-		for _, s := range all {
-			if s.index < first.index {
-				first = s
-			}
-		}
-		tx.Delete(Services, fsm.Key(body.User, first.JID.String(), first.Node))
+		oldest := slices.MinFunc(all, func(a, b Service) int { return cmp.Compare(a.index, b.index) })
+		Services.Delete(tx, oldest.key(body.User))
 	}
 	return nil
 }
 
 func forget(tx *fsm.Tx, name string) error {
-	for _, s := range list(tx, name) {
-		tx.Delete(Services, fsm.Key(name, s.JID.String(), s.Node))
-	}
+	Services.DeleteAll(tx, name)
 	return nil
 }
 
@@ -119,7 +111,7 @@ func revoked(tx *fsm.Tx, name string, lost fsm.Rights, keep string) {
 	}
 	for _, s := range list(tx, name) {
 		if keep == "" || s.Resource != keep {
-			tx.Delete(Services, fsm.Key(name, s.JID.String(), s.Node))
+			Services.Delete(tx, s.key(name))
 		}
 	}
 }

@@ -70,7 +70,7 @@ func (s *Sender) reindexAll() {
 }
 
 func (s *Sender) subscriptionChanged(ch fsm.Change) {
-	s.index.update(s.r.State(), jid.MustParse(fsm.SplitKey(ch.Key)[0]))
+	s.index.update(s.r.State(), jid.MustParse(state.Services.KeyOf(ch).User))
 }
 
 func (s *Sender) itemChanged(ch fsm.Change) {

@@ -6,8 +6,6 @@ package state
 import (
 	"strings"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/feature/presence/calendar/state/calendarpb"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -20,7 +18,7 @@ import (
 const MaxMailbox = 320
 
 // Table has what is kept of users; who has nothing unusual is not in it.
-var Table = fsm.NewTable[[]byte, []byte]("calendar.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
+var Table = fsm.NewTable[string, *calendarpb.SetPerson]("calendar.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
 
 // Person is what is kept of a user.
 type Person struct {
@@ -46,15 +44,8 @@ func PersonEntry(u jid.JID, p Person) *log.Entry {
 
 // Of returns what is kept of a user.
 func Of(r fsm.Reader, u string) Person {
-	row, ok := r.Get(Table, []byte(u))
-	if !ok {
-		return Person{}
-	}
-	var body calendarpb.SetPerson
-	if proto.Unmarshal(row, &body) != nil {
-		return Person{}
-	}
-	return Person{Off: body.Off, Mailbox: body.Mailbox}
+	row := Table.Value(r, u)
+	return Person{Off: row.Off, Mailbox: row.Mailbox}
 }
 
 // ValidMailbox reports whether a text can be the address of a mailbox.
@@ -70,14 +61,14 @@ func set(tx *fsm.Tx, body *calendarpb.SetPerson) error {
 	case body.Mailbox != "" && !ValidMailbox(body.Mailbox):
 		return fault.New(fault.BadRequest, "calendar.person", body.User, "a mailbox has an address such as alice@example.com")
 	case !body.Off && body.Mailbox == "":
-		tx.Delete(Table, []byte(body.User))
+		Table.Delete(tx, body.User)
 		return nil
 	}
-	tx.Save(Table, []byte(body.User), &calendarpb.SetPerson{Off: body.Off, Mailbox: body.Mailbox})
+	Table.Put(tx, body.User, &calendarpb.SetPerson{Off: body.Off, Mailbox: body.Mailbox})
 	return nil
 }
 
 func forget(tx *fsm.Tx, name string) error {
-	tx.Delete(Table, []byte(name))
+	Table.Delete(tx, name)
 	return nil
 }

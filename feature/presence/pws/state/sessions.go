@@ -25,19 +25,7 @@ func LogoutEntry(s *Session) *log.Entry { return log.New(log.PWSLogout, s) }
 
 // GetSession returns the session of an application for a user, or its own for user ""; nil if there is none.
 func GetSession(r fsm.Reader, application, user string) *Session {
-	if s := (&Session{}); fsm.Load(r, SessionTable, fsm.Key(user, application), s) {
-		return s
-	}
-	return nil
-}
-
-// EachSession calls fn for all sessions, the applications' own first, until it returns false.
-func EachSession(r fsm.Reader, fn func(*Session) bool) {
-	r.Scan(SessionTable, nil, nil, func(_, v []byte) bool {
-		s := &Session{}
-		fsm.Decode(SessionTable, v, s)
-		return fn(s)
-	})
+	return orNil(Sessions.Get(r, sessionKey{user, application}))
 }
 
 // checkSession fails if a session ended after the request was authenticated.
@@ -71,7 +59,7 @@ func login(tx *fsm.Tx, body *pwspb.Login) error {
 		}
 		endSession(tx, s.Application, s.User)
 	}
-	tx.Save(SessionTable, fsm.Key(s.User, s.Application), &Session{Application: s.Application, User: s.User, Id: s.Id, Created: tx.Time().Unix(), Index: tx.Index()})
+	Sessions.Put(tx, sessionKey{s.User, s.Application}, &Session{Application: s.Application, User: s.User, Id: s.Id, Created: tx.Time().Unix(), Index: tx.Index()})
 	return nil
 }
 
@@ -85,47 +73,45 @@ func logout(tx *fsm.Tx, s *Session) error {
 
 func endSession(tx *fsm.Tx, application, user string) {
 	if user != "" {
-		tx.Delete(SessionTable, fsm.Key(user, application))
-		deletePrefix(tx, SubscriptionTable, fsm.Prefix(user, application))
+		Sessions.Delete(tx, sessionKey{user, application})
+		Subscriptions.DeleteAll(tx, user, application)
 		return
 	}
-	for _, t := range []fsm.AnyTable{SessionTable, SubscriptionTable} {
-		for _, key := range fsm.Keys(tx, t, nil) {
-			if fsm.SplitKey(key)[1] == application {
-				tx.Delete(t, key)
-			}
+	for key := range Sessions.Keys(tx) {
+		if key.Application == application {
+			Sessions.Delete(tx, key)
 		}
 	}
-	for _, e := range Endpoints(tx) {
+	for key := range Subscriptions.Keys(tx) {
+		if key.Application == application {
+			Subscriptions.Delete(tx, key)
+		}
+	}
+	for id, e := range Endpoints.All(tx) {
 		if e.Application == application {
-			tx.Delete(EndpointTable, endpointKey(e.Id))
+			Endpoints.Delete(tx, id)
 		}
 	}
 }
 
 func endUser(tx *fsm.Tx, name string) {
-	deletePrefix(tx, SessionTable, fsm.Prefix(name))
-	deletePrefix(tx, SubscriptionTable, fsm.Prefix(name))
-}
-
-func deletePrefix(tx *fsm.Tx, t fsm.AnyTable, prefix []byte) {
-	for _, key := range fsm.Keys(tx, t, prefix) {
-		tx.Delete(t, key)
-	}
+	Sessions.DeleteAll(tx, name)
+	Subscriptions.DeleteAll(tx, name)
 }
 
 // revoked is fsm.Module.Revoked.
 func revoked(h fsm.History, c fsm.Change) (none fsm.Revocation) {
-	restored, ok := h.Restored.Get(c.Table, c.Key)
-	switch name := string(c.Key); {
-	case !ok:
-	case c.Table == applications && c.After == nil:
-		return fsm.Revokes(name, "the application was deleted", DeleteApplicationEntry(name))
-	case c.Table == applications && c.Before != nil:
-		return fsm.Revokes(name, "the application's password was changed", PasswordEntry(name, GetApplication(h.Later, name).GetPasswordHash()))
-	case c.Table == SessionTable:
-		s := &Session{}
-		if fsm.Decode(SessionTable, restored, s); s.User == "" || h.JID(s.User) != "" {
+	switch c.Table {
+	case Applications:
+		switch name := Applications.KeyOf(c); {
+		case !Applications.Has(h.Restored, name):
+		case c.After == nil:
+			return fsm.Revokes(name, "the application was deleted", DeleteApplicationEntry(name))
+		case c.Before != nil:
+			return fsm.Revokes(name, "the application's password was changed", PasswordEntry(name, Applications.Value(h.Later, name).PasswordHash))
+		}
+	case Sessions:
+		if s, ok := Sessions.Get(h.Restored, Sessions.KeyOf(c)); ok && (s.User == "" || h.JID(s.User) != "") {
 			return fsm.Revokes("", "", LogoutEntry(s))
 		}
 	}

@@ -28,11 +28,22 @@ const (
 
 // Tables of this module.
 var (
-	applications      = fsm.NewTable[[]byte, []byte]("pws.applications", fsm.Impersonal).Since(Since)                                 // name → Application
-	SessionTable      = fsm.NewTable[[]byte, []byte]("pws.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)      // user or "", application → Session
-	EndpointTable     = fsm.NewTable[[]byte, []byte]("pws.endpoints", fsm.Impersonal).Since(Since)                                    // ID → Endpoint
-	SubscriptionTable = fsm.NewTable[[]byte, []byte]("pws.subscriptions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since) // user, application, ID → Subscription
+	Applications  = fsm.NewTable[string, *Application]("pws.applications", fsm.Impersonal).Since(Since)
+	Sessions      = fsm.NewTable[sessionKey, *Session]("pws.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)
+	Endpoints     = fsm.NewTable[uint32, *Endpoint]("pws.endpoints", fsm.Impersonal).Since(Since)
+	Subscriptions = fsm.NewTable[SubscriptionKey, *Subscription]("pws.subscriptions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)
 )
+
+// sessionKey identifies a session. User is "" for an application's own.
+type sessionKey struct{ User, Application string }
+
+// orNil returns nil for a missing row.
+func orNil[T any](row *T, exists bool) *T {
+	if !exists {
+		return nil
+	}
+	return row
+}
 
 // The rows; pws.proto describes them.
 type (
@@ -46,7 +57,7 @@ type (
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/presence/pws/state",
-		Tables: []fsm.AnyTable{applications, SessionTable, EndpointTable, SubscriptionTable},
+		Tables: []fsm.AnyTable{Applications, Sessions, Endpoints, Subscriptions},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.PWSApplication: fsm.Handle(setApplication), log.PWSLogin: fsm.Handle(login), log.PWSLogout: fsm.Handle(logout),
 			log.PWSEndpoint: fsm.Handle(setEndpoint), log.PWSSubscription: fsm.Handle(setSubscription), log.PWSExpire: expire,
@@ -89,20 +100,7 @@ func PasswordEntry(name string, hash []byte) *log.Entry {
 func DeleteApplicationEntry(name string) *log.Entry { return PasswordEntry(name, nil) }
 
 // GetApplication returns an application user; nil if there is none.
-func GetApplication(r fsm.Reader, name string) *Application {
-	if a := (&Application{}); fsm.Load(r, applications, []byte(name), a) {
-		return a
-	}
-	return nil
-}
-
-// Applications returns all application users in order of name.
-func Applications(r fsm.Reader) (all []*Application) {
-	for _, a := range fsm.Rows[Application](r, applications, nil) {
-		all = append(all, a)
-	}
-	return all
-}
+func GetApplication(r fsm.Reader, name string) *Application { return orNil(Applications.Get(r, name)) }
 
 func setApplication(tx *fsm.Tx, body *pwspb.SetApplication) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "application.set", body.Name, text) }
@@ -116,7 +114,7 @@ func setApplication(tx *fsm.Tx, body *pwspb.SetApplication) error {
 		return refuse(fault.BadRequest, "invalid password hash")
 	case body.Create && app != nil:
 		return refuse(fault.Conflict, "the application user "+body.Name+" already exists")
-	case body.Create && len(fsm.Keys(tx, applications, nil)) >= MaxApplications:
+	case body.Create && Applications.Range(tx).Count() >= MaxApplications:
 		return refuse(fault.TooLarge, "there are already 100 application users; delete one first")
 	case body.Create:
 		app = &Application{Name: body.Name, Description: body.Description, Created: tx.Time().Unix()}
@@ -124,10 +122,7 @@ func setApplication(tx *fsm.Tx, body *pwspb.SetApplication) error {
 		return refuse(fault.NotFound, "there is no application user "+body.Name)
 	}
 	endSession(tx, body.Name, "")
-	if app.PasswordHash = body.PasswordHash; len(app.PasswordHash) == 0 {
-		tx.Delete(applications, []byte(body.Name))
-	} else {
-		tx.Save(applications, []byte(body.Name), app)
-	}
+	app.PasswordHash = body.PasswordHash
+	Applications.PutOrDelete(tx, body.Name, app, len(app.PasswordHash) > 0)
 	return nil
 }

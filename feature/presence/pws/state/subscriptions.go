@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/binary"
 	"slices"
@@ -51,54 +50,30 @@ func ResultID(value []byte) uint32 {
 	return binary.BigEndian.Uint32(value)
 }
 
-func endpointKey(id uint32) []byte { return binary.BigEndian.AppendUint32(nil, id) }
+// SubscriptionKey identifies a subscription. Its ID is decimal.
+type SubscriptionKey struct{ User, Application, ID string }
 
-// SubscriptionKey returns a subscription's key in SubscriptionTable.
-func SubscriptionKey(application, user string, id uint32) string {
-	return string(fsm.Key(user, application, strconv.FormatUint(uint64(id), 10)))
+// KeyOf returns the key of a subscription.
+func KeyOf(application, user string, id uint32) SubscriptionKey {
+	return SubscriptionKey{user, application, strconv.FormatUint(uint64(id), 10)}
 }
 
 // GetEndpoint returns an endpoint, which may have expired; nil if there is none.
-func GetEndpoint(r fsm.Reader, id uint32) *Endpoint {
-	if e := (&Endpoint{}); fsm.Load(r, EndpointTable, endpointKey(id), e) {
-		return e
-	}
-	return nil
-}
+func GetEndpoint(r fsm.Reader, id uint32) *Endpoint { return orNil(Endpoints.Get(r, id)) }
 
-// Endpoints returns all endpoints in order of ID.
-func Endpoints(r fsm.Reader) (all []*Endpoint) {
-	for _, e := range fsm.Rows[Endpoint](r, EndpointTable, nil) {
-		all = append(all, e)
-	}
-	return all
-}
-
-// GetSubscription returns the subscription with a SubscriptionKey, which may have expired; nil if there is none.
-func GetSubscription(r fsm.Reader, key string) *Subscription {
-	if s := (&Subscription{}); fsm.Load(r, SubscriptionTable, []byte(key), s) {
-		return s
-	}
-	return nil
-}
-
-// EachSubscription calls fn for all subscriptions in order of user, until it returns false.
-func EachSubscription(r fsm.Reader, fn func(*Subscription) bool) {
-	r.Scan(SubscriptionTable, nil, nil, func(_, v []byte) bool {
-		s := &Subscription{}
-		fsm.Decode(SubscriptionTable, v, s)
-		return fn(s)
-	})
+// GetSubscription returns a subscription, which may have expired; nil if there is none.
+func GetSubscription(r fsm.Reader, key SubscriptionKey) *Subscription {
+	return orNil(Subscriptions.Get(r, key))
 }
 
 // HasSubscription reports whether any user session of an application has a subscription with this ID.
-func HasSubscription(r fsm.Reader, application string, id uint32) (found bool) {
-	suffix := []byte(SubscriptionKey(application, "", id))
-	r.Scan(SubscriptionTable, nil, nil, func(k, _ []byte) bool {
-		found = bytes.HasSuffix(k, suffix)
-		return !found
-	})
-	return found
+func HasSubscription(r fsm.Reader, application string, id uint32) bool {
+	for key := range Subscriptions.Keys(r) {
+		if key == KeyOf(application, key.User, id) {
+			return true
+		}
+	}
+	return false
 }
 
 func setEndpoint(tx *fsm.Tx, body *EndpointChange) error {
@@ -114,7 +89,7 @@ func setEndpoint(tx *fsm.Tx, body *EndpointChange) error {
 	case body.Id == 0:
 		row = &Endpoint{Id: 1, Application: app, Url: body.Url}
 		own := 0
-		for _, other := range Endpoints(tx) {
+		for other := range Endpoints.Values(tx) {
 			if other.Id == row.Id { // the lowest free ID: sample clients read only its last digit
 				row.Id++
 			}
@@ -128,13 +103,13 @@ func setEndpoint(tx *fsm.Tx, body *EndpointChange) error {
 	case row == nil || row.Application != app:
 		return refuse(fault.NotFound, "there is no such endpoint")
 	case body.Seconds == 0:
-		tx.Delete(EndpointTable, endpointKey(row.Id))
+		Endpoints.Delete(tx, row.Id)
 		deleteSubscriptions(tx, func(s *Subscription) bool { return s.Endpoint == row.Id })
 		return nil
 	}
 	row.Expires = tx.Time().Unix() + int64(body.Seconds)
-	tx.Save(EndpointTable, endpointKey(row.Id), row)
-	tx.SetResult(endpointKey(row.Id))
+	Endpoints.Put(tx, row.Id, row)
+	tx.SetResult(binary.BigEndian.AppendUint32(nil, row.Id))
 	return nil
 }
 
@@ -144,16 +119,16 @@ func setSubscription(tx *fsm.Tx, body *SubscriptionChange) error {
 	}
 	app, user := body.Session.Application, body.Session.User
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "pws.subscription", app, text) }
-	row := GetSubscription(tx, SubscriptionKey(app, user, body.Id))
+	row := GetSubscription(tx, KeyOf(app, user, body.Id))
 	switch {
 	case user == "" || body.Id == 0 && (body.Seconds == 0 || body.Endpoint == 0):
 		return refuse(fault.BadRequest, "a subscription needs a user, an endpoint and an expiry")
-	case body.Id == 0 && len(fsm.Keys(tx, SubscriptionTable, fsm.Prefix(user, app))) >= MaxSubscriptions:
+	case body.Id == 0 && Subscriptions.Range(tx, user, app).Count() >= MaxSubscriptions:
 		return refuse(fault.Overloaded, "a session can have at most 50 subscriptions")
 	case body.Id == 0:
 		own := GetSession(tx, app, "")
 		own.LastSubscription++
-		tx.Save(SessionTable, fsm.Key("", app), own)
+		Sessions.Put(tx, sessionKey{"", app}, own)
 		row = &Subscription{Id: own.LastSubscription, Application: app, User: user}
 	case row == nil:
 		return refuse(fault.NotFound, "there is no such subscription")
@@ -174,17 +149,17 @@ func setSubscription(tx *fsm.Tx, body *SubscriptionChange) error {
 		_, removed := slices.BinarySearch(body.Remove, c)
 		return removed
 	})
-	key := []byte(SubscriptionKey(app, user, row.Id))
+	key := KeyOf(app, user, row.Id)
 	switch {
 	case body.Delete || len(row.Contacts) == 0:
-		tx.Delete(SubscriptionTable, key)
+		Subscriptions.Delete(tx, key)
 	case len(row.Contacts) > MaxContacts || proto.Size(row) > maxSubscriptionSize:
 		return refuse(fault.TooLarge, "a subscription can have at most 5000 contacts and 512 KiB")
 	default:
 		if tx.Version() >= sinceIdentities {
 			bindContacts(tx, row, before, body.Add)
 		}
-		tx.Save(SubscriptionTable, key, row)
+		Subscriptions.Put(tx, key, row)
 	}
 	tx.SetResult(binary.BigEndian.AppendUint32(nil, row.Id))
 	return nil
@@ -222,10 +197,10 @@ func expire(tx *fsm.Tx, e *log.Entry) error {
 		return err
 	}
 	now, deleted := tx.Time().Unix(), map[uint32]bool{}
-	for _, e := range Endpoints(tx) {
+	for e := range Endpoints.Values(tx) {
 		if e.Expires <= now {
 			deleted[e.Id] = true
-			tx.Delete(EndpointTable, endpointKey(e.Id))
+			Endpoints.Delete(tx, e.Id)
 		}
 	}
 	deleteSubscriptions(tx, func(s *Subscription) bool { return s.Expires <= now || deleted[s.Endpoint] })
@@ -233,14 +208,9 @@ func expire(tx *fsm.Tx, e *log.Entry) error {
 }
 
 func deleteSubscriptions(tx *fsm.Tx, ended func(*Subscription) bool) {
-	var keys []string
-	EachSubscription(tx, func(s *Subscription) bool {
+	for key, s := range Subscriptions.All(tx) {
 		if ended(s) {
-			keys = append(keys, SubscriptionKey(s.Application, s.User, s.Id))
+			Subscriptions.Delete(tx, key)
 		}
-		return true
-	})
-	for _, key := range keys {
-		tx.Delete(SubscriptionTable, []byte(key))
 	}
 }

@@ -29,7 +29,7 @@ func TestSubscriptionSizeLimit(t *testing.T) {
 		CreateApplicationEntry("crm", "", hash), LoginEntry(app, hash, false), LoginEntry(alice, app.Id, false),
 		EndpointEntry(&EndpointChange{Session: app, Url: "https://crm.example.com", Seconds: 3600}))
 	r.Must(SubscriptionEntry(&SubscriptionChange{Session: alice, Endpoint: 1, Seconds: 3600, Add: contacts}))
-	row := GetSubscription(r.M, SubscriptionKey("crm", alice.User, 1))
+	row := GetSubscription(r.M, KeyOf("crm", alice.User, 1))
 	row.Identities = nil
 	growTo := func(size int) *log.Entry {
 		const framing = 3 // bytes of the field's tag and length
