@@ -282,9 +282,9 @@ func (f *Feature) requestChanged(ch fsm.Change) {
 		return
 	}
 
-	key := fsm.SplitKey(ch.Key)
-	f.r.ActiveBackground(jid.MustParse(key[0]), func(c *router.Ctx) {
-		due, id := *router.Value(c.Actor, f, func() *counting { return &counting{} }), key[1]
+	key := acks.Requests.KeyOf(ch)
+	f.r.ActiveBackground(jid.MustParse(key.Room), func(c *router.Ctx) {
+		due, id := *router.Value(c.Actor, f, func() *counting { return &counting{} }), key.ID
 		if due[id] {
 			return
 		}

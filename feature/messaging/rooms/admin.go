@@ -241,7 +241,7 @@ func (f *Feature) personChanged(ch fsm.Change) {
 }
 
 func (r *room) personChanged(c *router.Ctx, p state.Person, was state.Affiliation) {
-	if _, ok := c.State().Get(state.Rooms, []byte(r.jid.String())); !ok {
+	if !state.Rooms.Has(c.State(), r.jid.String()) {
 		return // the affiliations of a destroyed room
 	}
 	if !r.row {

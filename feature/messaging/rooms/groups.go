@@ -73,7 +73,7 @@ func (f *Feature) opRemoveGroup(ctx context.Context, q *roomsapi.RoomGroup) (*ro
 
 // roomGroupsChanged follows the log: a room has gained or lost a group.
 func (f *Feature) roomGroupsChanged(ch fsm.Change) {
-	f.inActive(fsm.SplitKey(ch.Key)[0], func(c *router.Ctx, r *room) { r.reviewMembers(c) })
+	f.inActive(state.MemberGroups.KeyOf(ch).Room, func(c *router.Ctx, r *room) { r.reviewMembers(c) })
 }
 
 // groupMemberChanged follows the log: a user has joined or left a group.
@@ -109,7 +109,7 @@ type groupChanges struct {
 func (f *Feature) inActive(name string, fn func(c *router.Ctx, r *room)) {
 	f.r.Active(jid.MustParse(name), func(c *router.Ctx) {
 		f.in(c, func(c *router.Ctx, r *room) {
-			if _, ok := c.State().Get(state.Rooms, []byte(name)); ok {
+			if state.Rooms.Has(c.State(), name) {
 				fn(c, r)
 			}
 		})

@@ -1,5 +1,5 @@
 // Package roomsapi declares the operations on MUC rooms, with their inputs and results.
-// Package feature/messaging/rooms implements them.
+// Package feature/messaging/rooms and its extensions implement them.
 package roomsapi
 
 import (

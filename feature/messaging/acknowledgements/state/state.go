@@ -1,6 +1,6 @@
 // Package state stores, in the message log, who was asked to acknowledge a MUC room's message and who has done so.
 //
-// Callers: the entry that stores a message opens its request; the rooms feature proposes the rest, and reads.
+// Callers: the entry that stores a message opens its request; the acknowledgements feature proposes the rest, and reads.
 //
 // Invariants: a request exists exactly if its message was stored; its readers never change, and its counters equal
 // their rows; an acknowledgement and its compliance record are one entry, whose cost does not depend on the readers.
