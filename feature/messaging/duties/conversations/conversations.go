@@ -9,7 +9,6 @@ package conversations
 import (
 	"context"
 	"crypto/rand"
-	"muster/feature/messaging/rooms"
 	"slices"
 	"strings"
 
@@ -17,6 +16,7 @@ import (
 	groups "muster/feature/identity/groups/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
+	"muster/feature/messaging/rooms"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/user"

@@ -2,7 +2,6 @@ package conversations
 
 import (
 	"context"
-	"muster/feature/messaging/rooms"
 	"slices"
 	"strconv"
 	"time"
@@ -10,6 +9,7 @@ import (
 	duties "muster/feature/identity/duties/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
+	"muster/feature/messaging/rooms"
 	"muster/feature/messaging/rooms/state"
 	"muster/internal/jid"
 	"muster/internal/rpc"

@@ -6,14 +6,13 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"muster/feature/messaging/rooms"
-	"muster/router"
 	"regexp"
 	"slices"
 	"strings"
 
 	usernames "muster/auth/names"
 	message "muster/feature/messaging/message/state"
+	"muster/feature/messaging/rooms"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm/config"
 	"muster/internal/admin/roomsapi"
@@ -21,6 +20,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/log"
+	"muster/router"
 )
 
 // Feature imports rooms.

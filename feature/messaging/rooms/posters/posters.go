@@ -4,12 +4,12 @@ package posters
 
 import (
 	"context"
-	"muster/feature/messaging/rooms"
 	"slices"
 
 	"muster/feature/contacts/visible"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/mention"
+	"muster/feature/messaging/rooms"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/internal/admin/roomsapi"
