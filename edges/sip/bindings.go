@@ -2,20 +2,20 @@ package sip
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/rpc"
 )
 
 // A binding lives on the node that received its last REGISTER, but a phone that finds the cluster through DNS may send
 // the next one to any node. That node applies the request to the other nodes' bindings as well.
 
 const (
-	askBindings  = "sip.bindings"
-	bindingsTime = 2 * time.Second // for another node to answer; if it has failed, its bindings are gone anyway
+	askBindings  rpc.Node[unbind, []binding] = "sip.bindings"
+	bindingsTime                             = 2 * time.Second // for another node to answer; if it has failed, its bindings are gone anyway
 )
 
 // unbind is the part of a REGISTER that removes bindings from a node.
@@ -52,21 +52,10 @@ func (s *service) unbind(u unbind) (rest []binding) {
 	return rest
 }
 
-// answerBindings handles askBindings.
-func (s *service) answerBindings(body []byte) []byte {
-	var u unbind
-	if json.Unmarshal(body, &u) != nil {
-		return nil
-	}
-	out, _ := json.Marshal(s.unbind(u)) // strings and numbers
-	return out
-}
-
 // unbindElsewhere runs unbind on the given nodes, except this one.
 func (s *service) unbindElsewhere(nodes []uint32, u unbind) []binding {
 	ctx, cancel := context.WithTimeout(context.Background(), bindingsTime)
 	defer cancel()
-	body, _ := json.Marshal(u) // strings and numbers
 	rest := make([][]binding, len(nodes))
 	var all sync.WaitGroup
 	for i, node := range nodes {
@@ -74,10 +63,8 @@ func (s *service) unbindElsewhere(nodes []uint32, u unbind) []binding {
 			continue
 		}
 		all.Go(func() {
-			answer, err := s.Router.OldCallNode(ctx, node, askBindings, body)
-			if err == nil {
-				err = json.Unmarshal(answer, &rest[i])
-			}
+			var err error
+			rest[i], err = s.Router.CallNode(ctx, node, askBindings, u)
 			if err != nil {
 				s.Logger.Debug("sip_bindings_unanswered", "node", node, "user", u.User, "error", err)
 			}

@@ -143,18 +143,17 @@ func (s *service) lookAtLines(run *run, all []stack.Flow) {
 	}
 	wanted := map[jid.JID]string{}
 	if len(all) > 0 {
-		s.State.Scan(user.Table, nil, nil, func(key, _ []byte) bool {
-			u, err := jid.Parse(string(key))
+		for name := range user.Table.Keys(s.State) {
+			u, err := jid.Parse(name)
 			if err != nil {
-				return true
+				continue
 			}
 			if home, ok := s.Router.HomeOf(u); ok && home.Node == s.ID {
 				if account, ok := user.Get(s.State, u.String()); ok && account.Presence && !account.Duty {
 					wanted[u] = s.lines.LineOf(u)
 				}
 			}
-			return true
-		})
+		}
 	}
 	g := s.gateways
 	g.mu.Lock()

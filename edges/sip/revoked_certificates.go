@@ -6,10 +6,11 @@ import (
 
 	"muster/edges/sip/stack"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
-const askEndGrant = "sip.end-grant"
+const askEndGrant rpc.Node[string, rpc.None] = "sip.end-grant"
 
 // certifiedGrant is a trunk's grant and the certificate that obtained it. There is one per trunk and renewal.
 type certifiedGrant struct{ grant, signature string }
@@ -26,14 +27,14 @@ func (s *service) crlsChanged() {
 		go s.guard(func() {
 			ctx, cancel := context.WithTimeout(context.Background(), stack.HandlerTimeout)
 			defer cancel()
-			s.Router.OldCallNodes(ctx, askEndGrant, []byte(key.(certifiedGrant).grant)) // at a silent node, it expires
+			s.Router.CallNodes(ctx, askEndGrant, key.(certifiedGrant).grant) // at a silent node, it expires
 		})
 		return true
 	})
 }
 
 // endGrant answers askEndGrant.
-func (s *service) endGrant(revoked []byte) []byte {
-	s.endWhere(func(_ jid.JID, grant string) bool { return grant == string(revoked) }, router.Revocation{})
-	return nil
+func (s *service) endGrant(revoked string) rpc.None {
+	s.endWhere(func(_ jid.JID, grant string) bool { return grant == revoked }, router.Revocation{})
+	return rpc.None{}
 }

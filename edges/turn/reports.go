@@ -2,17 +2,18 @@ package turn
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"sync"
 	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/model/turnnode"
+	"muster/internal/rpc"
 )
 
 const (
-	statusCall   = "turn.status"
+	statusCall rpc.Node[rpc.None, turnnode.Status] = "turn.status"
+
 	pollInterval = time.Second
 	pollTimeout  = 2 * time.Second
 	maxMissed    = 2 // consecutive polls without a response, after which a node is unreachable
@@ -32,7 +33,7 @@ func (r *reports) reset() {
 }
 
 // record stores the responses to a poll. An unreachable node retains its addresses, which the guard needs.
-func (r *reports) record(nodes []cluster.Node, responses map[uint32][]byte, enabled func(node uint32) bool) (all []turnnode.Status) {
+func (r *reports) record(nodes []cluster.Node, responses map[uint32]turnnode.Status, enabled func(node uint32) bool) (all []turnnode.Status) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	missed := map[uint32]int{}
@@ -40,8 +41,8 @@ func (r *reports) record(nodes []cluster.Node, responses map[uint32][]byte, enab
 		if n.Witness {
 			continue
 		}
-		var status turnnode.Status
-		if json.Unmarshal(responses[n.ID], &status) != nil {
+		status, responded := responses[n.ID]
+		if !responded {
 			missed[n.ID] = r.missed[n.ID] + 1
 			if i := slices.IndexFunc(r.latest, func(s turnnode.Status) bool { return s.ID == n.ID }); i >= 0 {
 				status = r.latest[i]
@@ -50,7 +51,8 @@ func (r *reports) record(nodes []cluster.Node, responses map[uint32][]byte, enab
 				status.State, status.Allocations = turnnode.Unreachable, 0
 			}
 		}
-		if status.ID, status.Name = n.ID, n.Name; !enabled(n.ID) {
+		status.ID, status.Name = n.ID, n.Name
+		if !enabled(n.ID) {
 			status.State = turnnode.Off
 		}
 		all = append(all, status)
@@ -68,10 +70,7 @@ func (s *service) localStatus() turnnode.Status {
 	return status
 }
 
-func (s *service) report([]byte) []byte {
-	body, _ := json.Marshal(s.localStatus()) // only plain values
-	return body
-}
+func (s *service) report(rpc.None) turnnode.Status { return s.localStatus() }
 
 // Known implements turnnode.Cluster.
 func (s *service) Known() []turnnode.Status {
@@ -86,9 +85,9 @@ func (s *service) Poll(ctx context.Context) []turnnode.Status { return s.pollInt
 func (s *service) pollInto(ctx context.Context, r *reports) []turnnode.Status {
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout)
 	defer cancel()
-	var responses map[uint32][]byte
+	var responses map[uint32]turnnode.Status
 	if s.enabledAnywhere() {
-		responses = s.n.Router.OldCallNodes(ctx, statusCall, nil)
+		responses = s.n.Router.CallNodes(ctx, statusCall, rpc.None{})
 	}
 	return r.record(cluster.Nodes(s.n.State), responses, func(node uint32) bool { return setEnabled.Get(s.n.State, node) })
 }

@@ -65,7 +65,7 @@ func open(n *edges.Node) (monitor.Service, error) {
 	}
 	s.closeServer()
 	s.issuer.UseBuiltIn(s)
-	n.Router.Registry().OldOnCallNode(statusCall, s.report)
+	n.Router.Registry().OnCallNode(statusCall, s.report)
 	n.Router.Registry().OnRevoke(s.revoke)
 	return s, nil
 }

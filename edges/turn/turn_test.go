@@ -1,7 +1,6 @@
 package turn
 
 import (
-	"encoding/json"
 	"net/netip"
 	"testing"
 	"testing/synctest"
@@ -60,9 +59,9 @@ func TestSoftphonePorts(t *testing.T) {
 
 func TestReports(t *testing.T) {
 	var r reports
-	listening, _ := json.Marshal(turnnode.Status{State: turnnode.Listening, Port: 3478})
+	listening := map[uint32]turnnode.Status{1: {State: turnnode.Listening, Port: 3478}}
 	for i, step := range []struct {
-		response    []byte
+		responses   map[uint32]turnnode.Status
 		up, enabled bool
 		want        turnnode.State
 	}{
@@ -73,7 +72,7 @@ func TestReports(t *testing.T) {
 		{nil, false, true, turnnode.Unreachable},
 		{listening, true, false, turnnode.Off},
 	} {
-		got := r.record([]cluster.Node{{ID: 1, Up: step.up}, {ID: 2, Witness: true}}, map[uint32][]byte{1: step.response}, func(uint32) bool { return step.enabled })
+		got := r.record([]cluster.Node{{ID: 1, Up: step.up}, {ID: 2, Witness: true}}, step.responses, func(uint32) bool { return step.enabled })
 		if len(got) != 1 || got[0].State != step.want || got[0].Port != 3478 {
 			t.Errorf("step %d: %+v", i, got)
 		}

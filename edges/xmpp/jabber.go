@@ -33,14 +33,11 @@ func (st *stream) appendJabberLogin(b []byte) []byte {
 }
 
 // userOrNeighbour returns the user with a JID, or else the next one, so that the hints do not reveal which accounts exist.
-func userOrNeighbour(r fsm.Reader, j jid.JID) (name string) {
-	for _, from := range [][]byte{[]byte(j.String()), nil} {
-		if name == "" {
-			r.Scan(user.Table, nil, from, func(key, _ []byte) bool {
-				name = string(key)
-				return false
-			})
+func userOrNeighbour(r fsm.Reader, j jid.JID) string {
+	for _, from := range []string{j.String(), ""} {
+		for name := range user.Table.Range(r).From(from).Keys() {
+			return name
 		}
 	}
-	return name
+	return ""
 }

@@ -12,6 +12,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/xmltok"
@@ -297,7 +298,7 @@ func (f *Feature) answer(name string, said *stanza.Packet) {
 }
 
 // askAnswered brings a program's answer to the node that waits for it.
-const askAnswered = "components.answered"
+const askAnswered rpc.Node[stanza.Binary, rpc.None] = "components.answered"
 
 // Answered takes a program's answer to a request that it got in the server's place; false if it is none.
 func (f *Feature) Answered(ctx context.Context, p *stanza.Packet) bool {
@@ -309,18 +310,16 @@ func (f *Feature) Answered(ctx context.Context, p *stanza.Packet) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, _ = f.r.OldCallNode(ctx, uint32(node), askAnswered, stanza.AppendBinary(nil, p)) // a node that is gone has nobody who waits
+	_, _ = f.r.CallNode(ctx, uint32(node), askAnswered, stanza.Binary{Packet: p}) // a node that is gone has nobody who waits
 	return true
 }
 
-func (f *Feature) answered(body []byte) []byte {
-	if p, err := stanza.DecodeBinary(body); err == nil {
-		all, _ := parseDelegations(f.r.Live().String(delegations))
-		if f.answers.expects(p.ID) || slices.ContainsFunc(all, func(d delegation) bool { return d.program == p.From.Domain }) {
-			f.answer(p.ID, p)
-		}
+func (f *Feature) answered(p stanza.Binary) rpc.None {
+	all, _ := parseDelegations(f.r.Live().String(delegations))
+	if f.answers.expects(p.ID) || slices.ContainsFunc(all, func(d delegation) bool { return d.program == p.From.Domain }) {
+		f.answer(p.ID, p.Packet)
 	}
-	return nil
+	return rpc.None{}
 }
 
 // Unwrap returns the stanza in a stanza's element of that name, where it may be within <forwarded/> (XEP-0297); nil if there is none.

@@ -8,6 +8,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -42,9 +43,9 @@ const (
 
 // RPCs to nodes.
 const (
-	askHand     = "components.hand"     // write a stanza to a component that is connected there
-	askAppend   = "components.append"   // the same, but only on a given connection
-	askProgress = "components.progress" // how many stanzas a connection has confirmed
+	askHand     rpc.Node[stanza.Binary, *receipt] = "components.hand"     // write a stanza to a component that is connected there
+	askAppend   rpc.Node[appending, *receipt]     = "components.append"   // the same, but only on a given connection
+	askProgress rpc.Node[connectionID, progress]  = "components.progress" // how many stanzas a connection has confirmed
 )
 
 // carry sends a stanza to a component that is connected to this cluster.
@@ -123,10 +124,9 @@ func (f *Feature) sendLane(domain string, l *lane) {
 // hand gives a stanza to the node that has the component's connection, and waits while that connection's buffer is
 // full. node is where the component was last.
 func (f *Feature) hand(p *stanza.Packet, node *uint32) (router.Receipt, error) {
-	body := stanza.AppendBinary(nil, p)
 	for retries := 0; ; retries++ {
-		if answer, err := f.askNode(*node, askHand, body); err == nil && len(answer) > 0 {
-			return receiptOf(answer), nil
+		if answer, _ := f.askNode(*node, askHand, stanza.Binary{Packet: p}); answer != nil {
+			return router.Receipt(*answer), nil
 		}
 		if retries > 0 { // the first attempt may only have had the wrong node
 			time.Sleep(polls.Delay(retries))
@@ -141,71 +141,55 @@ func (f *Feature) hand(p *stanza.Packet, node *uint32) (router.Receipt, error) {
 
 // handBehind is hand on the connection that an unconfirmed stanza took.
 func (f *Feature) handBehind(p *stanza.Packet, previous carriage) (router.Receipt, error) {
-	connection := wire.AppendUint64(nil, previous.receipt.Connection)
-	body := stanza.AppendBinary(slices.Clone(connection), p)
+	connection := connectionID(previous.receipt.Connection)
 	for attempts := 1; ; attempts++ {
-		answer, err := f.askNode(previous.node, askAppend, body)
-		if len(answer) > 0 {
-			return receiptOf(answer), nil
+		answer, err := f.askNode(previous.node, askAppend, appending{connection, stanza.Binary{Packet: p}})
+		if answer != nil {
+			return router.Receipt(*answer), nil
 		}
+
+		var now progress // closed on failure
 		if err == nil {
-			answer, _ = f.askNode(previous.node, askProgress, connection) // empty on failure
+			now, _ = f.askNode(previous.node, askProgress, connection)
 		}
-		if len(answer) == 0 || answer[0] == 0 {
+		if !now.open {
 			return router.Receipt{}, disconnected(p.To.Domain)
 		}
 		time.Sleep(polls.Delay(attempts))
 	}
 }
 
-func receiptOf(answer []byte) router.Receipt {
-	in := wire.Reader{B: answer[1:]}
-	return router.Receipt{Connection: in.Uint64(), Number: in.Uint64()}
-}
-
 func disconnected(domain string) error {
 	return fault.New(fault.Unavailable, "components.send", domain, "the component "+domain+" disconnected")
 }
 
-func (f *Feature) askNode(node uint32, question string, body []byte) ([]byte, error) {
+func (f *Feature) askNode[Q, A any](node uint32, method rpc.Node[Q, A], request Q) (A, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	return f.r.OldCallNode(ctx, node, question, body)
+	return f.r.CallNode(ctx, node, method, request)
 }
 
 // taken answers askHand.
-func (f *Feature) taken(body []byte) []byte { return f.write(0, body) }
+func (f *Feature) taken(p stanza.Binary) *receipt { return f.appended(appending{0, p}) }
 
-// appended answers askAppend.
-func (f *Feature) appended(body []byte) []byte {
-	in := wire.Reader{B: body}
-	connection := in.Uint64()
-	return f.write(connection, in.B)
-}
-
-func (f *Feature) write(connection uint64, body []byte) []byte {
-	p, err := stanza.DecodeBinary(body)
-	if err != nil || f.components.Send == nil {
+// appended answers askAppend, with nil if the stanza was not taken.
+func (f *Feature) appended(in appending) *receipt {
+	if f.components.Send == nil {
 		return nil
 	}
-	receipt, ok := f.components.Send(p, connection)
+	sent, ok := f.components.Send(in.stanza.Packet, uint64(in.connection))
 	if !ok {
 		return nil
 	}
-	return wire.AppendUint64(wire.AppendUint64([]byte{1}, receipt.Connection), receipt.Number)
+	return new(receipt(sent))
 }
 
 // progress answers askProgress.
-func (f *Feature) progress(body []byte) []byte {
-	in := wire.Reader{B: body}
-	confirmed, open := uint64(0), false
+func (f *Feature) progress(connection connectionID) (p progress) {
 	if f.components.Progress != nil {
-		confirmed, open = f.components.Progress(in.Uint64())
+		p.confirmed, p.open = f.components.Progress(uint64(connection))
 	}
-	if open {
-		return wire.AppendUint64([]byte{1}, confirmed)
-	}
-	return wire.AppendUint64([]byte{0}, confirmed)
+	return p
 }
 
 // watchLane reports the outcome of a lane's unconfirmed stanzas, until there are none.
@@ -216,12 +200,12 @@ func (f *Feature) watchLane(domain string, l *lane) {
 		k.mu.Lock()
 		first := l.unconfirmed[0]
 		k.mu.Unlock()
-		answer, err := f.askNode(first.node, askProgress, wire.AppendUint64(nil, first.receipt.Connection))
-		if failures++; err != nil && failures < pollErrors {
+		answer, err := f.askNode(first.node, askProgress, connectionID(first.receipt.Connection))
+		failures++
+		if err != nil && failures < pollErrors {
 			continue
 		}
-		in := wire.Reader{B: answer}
-		open, confirmed := in.Byte() == 1, in.Uint64()
+		open, confirmed := answer.open, answer.confirmed
 		k.mu.Lock()
 		n := slices.IndexFunc(l.unconfirmed, func(c carriage) bool {
 			return c.receipt.Connection != first.receipt.Connection || open && c.receipt.Number > confirmed
@@ -231,7 +215,8 @@ func (f *Feature) watchLane(domain string, l *lane) {
 		}
 		finished := l.unconfirmed[:n]
 		k.mu.Unlock()
-		if failures, attempts = 0, attempts+1; n > 0 {
+		failures, attempts = 0, attempts+1
+		if n > 0 {
 			attempts = 1
 		}
 		for _, c := range finished {
@@ -246,9 +231,66 @@ func (f *Feature) watchLane(domain string, l *lane) {
 		}
 		k.mu.Lock()
 		l.unconfirmed = l.unconfirmed[n:]
-		if more = len(l.unconfirmed) > 0; !more {
+		more = len(l.unconfirmed) > 0
+		if !more {
 			l.unconfirmed = nil
 		}
 		k.mu.Unlock()
 	}
+}
+
+// The requests and responses of the RPCs. Numbers are big-endian.
+type (
+	connectionID uint64
+	receipt      router.Receipt // follows the byte 1
+
+	appending struct {
+		connection connectionID // 0: any
+		stanza     stanza.Binary
+	}
+	progress struct {
+		open      bool // one byte
+		confirmed uint64
+	}
+)
+
+func (c *connectionID) EncodeRPC() []byte { return wire.AppendUint64(nil, uint64(*c)) }
+
+func (c *connectionID) DecodeRPC(body []byte) error {
+	in := wire.Reader{B: body}
+	*c = connectionID(in.Uint64())
+	return nil
+}
+
+func (r *receipt) EncodeRPC() []byte {
+	return wire.AppendUint64(wire.AppendUint64([]byte{1}, r.Connection), r.Number)
+}
+
+func (r *receipt) DecodeRPC(body []byte) error {
+	in := wire.Reader{B: body[1:]}
+	r.Connection, r.Number = in.Uint64(), in.Uint64()
+	return nil
+}
+
+func (a *appending) EncodeRPC() []byte {
+	return stanza.AppendBinary(a.connection.EncodeRPC(), a.stanza.Packet)
+}
+
+func (a *appending) DecodeRPC(body []byte) error {
+	in := wire.Reader{B: body}
+	a.connection = connectionID(in.Uint64())
+	return a.stanza.DecodeRPC(in.B)
+}
+
+func (p *progress) EncodeRPC() []byte {
+	if p.open {
+		return wire.AppendUint64([]byte{1}, p.confirmed)
+	}
+	return wire.AppendUint64([]byte{0}, p.confirmed)
+}
+
+func (p *progress) DecodeRPC(body []byte) error {
+	in := wire.Reader{B: body}
+	p.open, p.confirmed = in.Byte() == 1, in.Uint64()
+	return nil
 }

@@ -2,7 +2,6 @@ package federation
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
@@ -11,6 +10,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
@@ -65,22 +65,22 @@ func (f *Feature) componentNames() (all []string) {
 
 // RPCs to nodes.
 const (
-	askConnected = "components.connected" // which components are connected there
-	askReplace   = "components.replace"   // close the connection of the component in the body
+	askConnected rpc.Node[rpc.None, []Component] = "components.connected" // which components are connected there
+	askReplace   rpc.Node[string, rpc.None]      = "components.replace"   // close the connection of a component
 )
 
 // Connecting closes a component's earlier connection on every node. The edge calls it before it confirms a login.
 func (f *Feature) Connecting(domain string) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	f.r.OldCallNodes(ctx, askReplace, []byte(domain))
+	f.r.CallNodes(ctx, askReplace, domain)
 }
 
-func (f *Feature) replace(body []byte) []byte {
+func (f *Feature) replace(domain string) rpc.None {
 	if f.components.Replace != nil {
-		f.components.Replace(string(body))
+		f.components.Replace(domain)
 	}
-	return nil
+	return rpc.None{}
 }
 
 // closeReplaced closes the connections whose replacement this node missed while it was partitioned.
@@ -116,7 +116,7 @@ type Component struct {
 	node uint32
 }
 
-func (f *Feature) here([]byte) []byte {
+func (f *Feature) here(rpc.None) []Component {
 	all := []Component{}
 	for _, domain := range f.componentNames() {
 		if f.components.Since == nil {
@@ -126,15 +126,13 @@ func (f *Feature) here([]byte) []byte {
 			all = append(all, Component{Domain: domain, Since: &since})
 		}
 	}
-	out, _ := json.Marshal(all) // texts and times
-	return out
+	return all
 }
 
 // connected returns the programs that are connected, the latest last.
 func (f *Feature) connected(ctx context.Context) (all []Component) {
-	for id, answer := range f.r.OldCallNodes(ctx, askConnected, nil) {
-		var part []Component
-		if json.Unmarshal(answer, &part) != nil || slices.ContainsFunc(part, func(c Component) bool { return c.Since == nil }) {
+	for id, part := range f.r.CallNodes(ctx, askConnected, rpc.None{}) {
+		if slices.ContainsFunc(part, func(c Component) bool { return c.Since == nil }) {
 			continue
 		}
 		n, _ := cluster.NodeByID(f.r.State(), id)

@@ -2,13 +2,13 @@ package federation
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -31,8 +31,8 @@ type nested struct {
 }
 
 const (
-	askNested = "components.nested" // which features programs have, that are connected to a node
-	maxNested = 200                 // features of a program for one namespace
+	askNested rpc.Node[*[]Nested, []Nested] = "components.nested" // which features programs have, that are connected to a node
+	maxNested                               = 200                 // features of a program for one namespace
 )
 
 // learn asks a program that has connected here for its features, and has all nodes know them.
@@ -47,10 +47,9 @@ func (f *Feature) learn(program string) {
 	if len(found) == 0 {
 		return
 	}
-	body, _ := json.Marshal(found) // texts
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	f.r.OldCallNodes(ctx, askNested, body)
+	f.r.CallNodes(ctx, askNested, &found)
 }
 
 // featuresOf asks a program for its features at a node of service discovery.
@@ -81,18 +80,18 @@ func (f *Feature) featuresOf(program, node string) (all []string) {
 }
 
 // takeNested takes in what another node has learnt, and answers with all that this one knows.
-func (f *Feature) takeNested(body []byte) []byte {
-	var news []Nested
-	_ = json.Unmarshal(body, &news) // none in a question of a node that has started
+func (f *Feature) takeNested(news *[]Nested) []Nested {
+	if news == nil { // from a node that has started
+		news = new([]Nested)
+	}
 	n := &f.nested
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	for _, one := range news {
+	for _, one := range *news {
 		n.all = slices.DeleteFunc(n.all, func(old Nested) bool { return old.Program == one.Program && old.Space == one.Space })
 		n.all = append(n.all, one)
 	}
-	out, _ := json.Marshal(n.all)
-	return out
+	return slices.Clone(n.all)
 }
 
 // catchUp asks the other nodes what they know, when this one may have missed something.
@@ -102,11 +101,7 @@ func (f *Feature) catchUp() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	for _, answer := range f.r.OldCallNodes(ctx, askNested, nil) {
-		var known []Nested
-		if json.Unmarshal(answer, &known) != nil {
-			continue
-		}
+	for _, known := range f.r.CallNodes(ctx, askNested, nil) {
 		n := &f.nested
 		n.mu.Lock()
 		for _, one := range known {

@@ -3,7 +3,6 @@ package federation
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"net"
 	"net/netip"
@@ -19,6 +18,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/monitor"
 )
 
@@ -57,9 +57,9 @@ type Waiting struct {
 }
 
 // askStreams asks a node for its streams.
-const askStreams = "federation.streams"
+const askStreams rpc.Node[rpc.None, []Stream] = "federation.streams"
 
-func (f *Feature) streams([]byte) []byte {
+func (f *Feature) streams(rpc.None) []Stream {
 	all := []Stream{}
 	name := ""
 	if n, ok := cluster.NodeByID(f.r.State(), f.r.Node()); ok {
@@ -70,8 +70,7 @@ func (f *Feature) streams([]byte) []byte {
 			all = append(all, Stream{domain, direction, name, state, since})
 		})
 	}
-	out, _ := json.Marshal(all) // texts and times
-	return out
+	return all
 }
 
 const askTime = 3 * time.Second
@@ -80,11 +79,8 @@ func (f *Feature) opStatus(ctx context.Context, _ *operation.None) (*Status, err
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	s := &Status{Policy: f.r.Live().String(policy), Streams: []Stream{}, Waiting: []Waiting{}}
-	for _, answer := range f.r.OldCallNodes(ctx, askStreams, nil) {
-		var part []Stream
-		if json.Unmarshal(answer, &part) == nil {
-			s.Streams = append(s.Streams, part...)
-		}
+	for _, part := range f.r.CallNodes(ctx, askStreams, rpc.None{}) {
+		s.Streams = append(s.Streams, part...)
 	}
 	slices.SortFunc(s.Streams, func(a, b Stream) int {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Direction, b.Direction), cmp.Compare(a.Node, b.Node))

@@ -10,7 +10,6 @@ import (
 	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/cluster/clusterpb"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
@@ -49,8 +48,7 @@ func (f *Feature) currentCA() (ca storedCA, err error) {
 
 // removedNodes returns the IDs of all former nodes, including those that a restore has replaced.
 func removedNodes(r fsm.Reader) (ids []uint32) {
-	var info clusterpb.InfoRow
-	fsm.Load(r, cluster.InfoTable, nil, &info)
+	info := cluster.InfoTable.Value(r, fsm.None{})
 	for id := uint32(1); id <= info.LastNode; id++ {
 		if _, member := cluster.NodeByID(r, id); !member {
 			ids = append(ids, id)

@@ -14,7 +14,6 @@ import (
 	"muster/feature/identity/peers/state/peeringpb"
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/cluster/clusterpb"
 	"muster/fsm/config"
 	"muster/fsm/restore"
 	"muster/fsm/user"
@@ -25,8 +24,7 @@ import (
 // describe returns this cluster's description for its peers.
 func (f *Feature) describe() *peeringpb.Cluster {
 	r, ca := f.router.State(), f.host.Identity.Fingerprint()
-	var info clusterpb.InfoRow
-	fsm.Load(r, cluster.InfoTable, nil, &info)
+	info := cluster.InfoTable.Value(r, fsm.None{})
 	c := &peeringpb.Cluster{Ca: ca[:], Name: state.LocalName(r), Domains: config.Domains(r), Scheme: user.Scheme.Get(r, 0), Generation: generation(r), LastNode: info.LastNode}
 	current, _ := f.currentCA() // if it is unreadable, every connection fails with that error
 	c.CaChain = current.Chain

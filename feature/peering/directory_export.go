@@ -63,7 +63,7 @@ func (d *localDirectory) set(r fsm.Reader, name string) (changed bool) {
 func (d *localDirectory) update(r fsm.Reader, c fsm.Change) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if d.buckets != nil && d.set(r, string(c.Key)) {
+	if d.buckets != nil && d.set(r, user.Table.KeyOf(c)) {
 		d.notify()
 	}
 }
@@ -95,8 +95,8 @@ func (d *localDirectory) compare(r fsm.Reader, req *peeringpb.PullRequest, withI
 	defer d.mu.Unlock()
 	if d.buckets == nil {
 		d.buckets = make([]localBucket, state.Buckets)
-		for _, key := range fsm.Keys(r, user.Table, nil) {
-			d.set(r, string(key))
+		for _, name := range slices.Collect(user.Table.Keys(r)) {
+			d.set(r, name)
 		}
 	}
 	if d.changed == nil {

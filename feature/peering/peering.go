@@ -136,7 +136,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		reg.Watch(t, func(fsm.Change) { f.refresh() })
 	}
 	reg.Watch(user.Table, func(c fsm.Change) { f.local.update(f.router.State(), c) })
-	reg.Watch(user.RemoteTable, func(c fsm.Change) { f.moved(string(c.Key)) })
+	reg.Watch(user.RemoteTable, func(c fsm.Change) { f.moved(user.RemoteTable.KeyOf(c)) })
 	reg.Watch(state.UserTable, func(c fsm.Change) {
 		if c.Before != nil && c.After != nil { // other changes show in user.remote
 			f.moved(state.UserOf(c.Key))

@@ -3,7 +3,6 @@ package peering
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -14,12 +13,13 @@ import (
 	"muster/internal/admin/peeringapi"
 	"muster/internal/fault"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
 const (
-	askStatus  = "peering.status"
-	askTimeout = 3 * time.Second
+	askStatus  rpc.Node[rpc.None, map[string]nodeReport] = "peering.status" // by peer ID
+	askTimeout                                           = 3 * time.Second
 )
 
 // The states of a step in PeerStatus and Probe.
@@ -70,7 +70,7 @@ func (l *link) attempts() (all []attempt, since time.Time) {
 }
 
 func (f *Feature) setupStatus(reg *router.Registry) {
-	reg.OldOnCallNode(askStatus, func([]byte) []byte {
+	reg.OnCallNode(askStatus, func(rpc.None) map[string]nodeReport {
 		reports := map[string]nodeReport{}
 		for id, l := range f.view.Load().links {
 			var r nodeReport
@@ -80,8 +80,7 @@ func (f *Feature) setupStatus(reg *router.Registry) {
 			}
 			reports[id] = r
 		}
-		b, _ := json.Marshal(reports) // plain data
-		return b
+		return reports
 	})
 }
 
@@ -110,9 +109,8 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*peeringapi.Status, 
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	reports := map[string]map[string]nodeReport{} // by node name and peer ID
-	for id, answer := range f.router.OldCallNodes(ctx, askStatus, nil) {
-		var byPeer map[string]nodeReport
-		if n, ok := cluster.NodeByID(r, id); ok && json.Unmarshal(answer, &byPeer) == nil {
+	for id, byPeer := range f.router.CallNodes(ctx, askStatus, rpc.None{}) {
+		if n, ok := cluster.NodeByID(r, id); ok {
 			reports[n.Name] = byPeer
 		}
 	}
@@ -131,7 +129,8 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*peeringapi.Status, 
 			}
 		}
 		s.DNS, s.TCP, s.TLS = stateOf(stageDNS, attempts...), stateOf(stageTCP, attempts...), stateOf(stageTLS, attempts...)
-		if s.Problem = cmp.Or(s.Problem, syncError, f.schemeProblem(p)); restore.Pending(r) {
+		s.Problem = cmp.Or(s.Problem, syncError, f.schemeProblem(p))
+		if restore.Pending(r) {
 			s.Problem = textSuspended.Text()
 		}
 		out.Peers, out.Failed = append(out.Peers, s), out.Failed || s.Problem != ""

@@ -52,6 +52,23 @@ type Encoding interface {
 	DecodeRPC(body []byte) error // may keep body
 }
 
+// Flag is a boolean that is sent as the byte 1, or as no bytes if it is false.
+type Flag bool
+
+// EncodeRPC implements Encoding.
+func (f *Flag) EncodeRPC() []byte {
+	if *f {
+		return []byte{1}
+	}
+	return nil
+}
+
+// DecodeRPC implements Encoding.
+func (f *Flag) DecodeRPC(body []byte) error {
+	*f = len(body) > 0
+	return nil
+}
+
 // Encode returns the body of a request or response. It panics if JSON cannot represent the value.
 func Encode[T any](v T) []byte {
 	if value := reflect.ValueOf(v); value.Kind() == reflect.Pointer && value.IsNil() {

@@ -45,6 +45,18 @@ func appendString(dst []byte, s string) []byte {
 	return append(binary.AppendUvarint(dst, uint64(len(s))), s...)
 }
 
+// Binary is a packet as the request of an RPC, in the format of AppendBinary.
+type Binary struct{ *Packet }
+
+// EncodeRPC implements rpc.Encoding.
+func (b *Binary) EncodeRPC() []byte { return AppendBinary(nil, b.Packet) }
+
+// DecodeRPC implements rpc.Encoding.
+func (b *Binary) DecodeRPC(body []byte) (err error) {
+	b.Packet, err = DecodeBinary(body)
+	return err
+}
+
 // DecodeBinary decodes the output of AppendBinary. b must hold exactly one packet and is not retained. Errors are
 // BadRequest faults.
 func DecodeBinary(b []byte) (*Packet, error) {

@@ -90,7 +90,7 @@ func (w *jingleWorld) wantCalls(patterns ...string) {
 	if !slices.EqualFunc(got, patterns, func(r, pattern string) bool { return regexp.MustCompile(pattern).MatchString(r) }) {
 		w.t.Errorf("recorded %q, want %q", got, patterns)
 	}
-	if rows := callstate.All(w.living().messages, callstate.Calls); len(rows) > 0 {
+	if rows := slices.Collect(callstate.Calls.Values(w.living().messages)); len(rows) > 0 {
 		w.t.Errorf("rows are left: %v", rows)
 	}
 }

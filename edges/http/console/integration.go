@@ -101,12 +101,8 @@ func (q *request) anyChanged(settings []string) bool {
 	})
 }
 
-func (q *request) hasSecretWithPrefix(prefix string) (found bool) {
-	q.c.o.State.Scan(cluster.SecretTable, []byte(prefix), nil, func(_, _ []byte) bool {
-		found = true
-		return false
-	})
-	return found
+func (q *request) hasSecretWithPrefix(prefix string) bool {
+	return !cluster.SecretTable.Range(q.c.o.State).StartingWith(prefix).Empty()
 }
 
 // alarmsOf returns those of the active alarms that concern an integration.

@@ -163,7 +163,7 @@ func openFederation(n *edges.Node) (monitor.Service, error) {
 	s.presence.Watch(func(u jid.JID) { s.ifActive(func(r *fedRun) { r.wakeWatchers(u) }) }, s.isWatched)
 	s.feature.OnForwarded(s.fromPeerCluster)
 	reg := n.Router.Registry()
-	reg.OldOnCall(askFederation, s.forwarded)
+	reg.OnCall(askFederation, s.forwarded)
 	reg.OnRehome(func() { s.ifActive(func(r *fedRun) { r.soon(func() { r.reconcile(false) }) }) })
 	reg.OnReload(func() { s.ifRunning(func(r *fedRun) { r.soon(func() { r.reconcile(true) }) }) })
 	reg.OnRevoke(func(e router.Revocation) {
@@ -176,7 +176,7 @@ func openFederation(n *edges.Node) (monitor.Service, error) {
 	reg.OnWalls(func(router.WallChange) { s.ifActive(func(r *fedRun) { r.soon(func() { r.reconcile(true) }) }) })
 	reg.Watch(user.Table, func(c fsm.Change) {
 		s.ifActive(func(r *fedRun) {
-			if u, err := jid.Parse(string(c.Key)); err == nil {
+			if u, err := jid.Parse(user.Table.KeyOf(c)); err == nil {
 				r.userChanged(u)
 				if c.Before == nil {
 					r.soon(func() { r.rerouted(u, false) })
@@ -186,7 +186,7 @@ func openFederation(n *edges.Node) (monitor.Service, error) {
 	})
 	reg.Watch(user.RemoteTable, func(c fsm.Change) {
 		s.ifActive(func(r *fedRun) {
-			if u, err := jid.Parse(string(c.Key)); err == nil {
+			if u, err := jid.Parse(user.RemoteTable.KeyOf(c)); err == nil {
 				r.soon(func() { r.rerouted(u, r.peerOf(u) != nil) })
 			}
 		})

@@ -9,6 +9,7 @@ import (
 	"muster/edges/sip/dialog"
 	"muster/edges/sip/wire"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 )
 
 // A request for a peer cluster's user is authenticated where it arrives and handled by the user's home cluster, which
@@ -45,7 +46,8 @@ func (r *fedRun) dispatch(req *sip.Request, f forwardedRequest, mayForward bool)
 
 // fromPeerCluster handles a request that a peer cluster has forwarded.
 func (s *federation) fromPeerCluster(body []byte) (text []byte, err error) {
-	req, f := s.decodeForwarded(body)
+	f, _ := rpc.Decode[forwardedRequest](body)
+	req := s.parseForwarded(f)
 	if req == nil || wire.Check(req) != nil || federationHandler(req.Method) == nil {
 		return nil, fault.New(fault.BadRequest, "sipfederation.request", "", "malformed SIP request")
 	}
@@ -56,15 +58,13 @@ func (s *federation) fromPeerCluster(body []byte) (text []byte, err error) {
 	return text, nil
 }
 
-// decodeForwarded returns a nil request if the body is malformed.
-func (s *federation) decodeForwarded(body []byte) (req *sip.Request, f forwardedRequest) {
-	if json.Unmarshal(body, &f) != nil {
-		return nil, f
-	}
+// parseForwarded returns nil if the request is malformed.
+func (s *federation) parseForwarded(f forwardedRequest) *sip.Request {
 	m, _ := s.parser.ParseSIP(f.Frame)
-	if req, _ = m.(*sip.Request); req != nil {
+	req, _ := m.(*sip.Request)
+	if req != nil {
 		wire.Expand(req)
 		req.SetSource(f.Source)
 	}
-	return req, f
+	return req
 }

@@ -5,7 +5,6 @@ import (
 	"crypto/hmac"
 	"crypto/sha256"
 	"encoding/hex"
-	"encoding/json"
 	"fmt"
 	"strings"
 	"time"
@@ -17,14 +16,16 @@ import (
 	"muster/edges/sip/wire"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
 const (
 	federationAllow = "ACK, BENOTIFY, BYE, CANCEL, INFO, INVITE, MESSAGE, NOTIFY, OPTIONS, SUBSCRIBE"
 	methodBeNotify  = sip.RequestMethod("BENOTIFY") // Microsoft's NOTIFY without a response
-	askFederation   = "sipfederation.request"
-	handleTime      = 20 * time.Second // for one request, within the peer's 32 seconds
+	handleTime      = 20 * time.Second              // for one request, within the peer's 32 seconds
+
+	askFederation rpc.Actor[forwardedRequest, []byte] = "sipfederation.request" // the response is SIP text
 )
 
 // fedIncoming is a well-formed request from an authenticated remote user to a local one, at the remote user's owner.
@@ -187,8 +188,7 @@ func (r *fedRun) atOwner(req *sip.Request, f forwardedRequest) []byte {
 	}
 	ctx, cancel := context.WithTimeout(r.ctx, handleTime)
 	defer cancel()
-	body, _ := json.Marshal(f) // bytes and strings
-	text, err := r.Router.OldCall(ctx, f.Remote, askFederation, body)
+	text, err := r.Router.Call(ctx, f.Remote, askFederation, f)
 	if err != nil {
 		return []byte(wire.RetryLater(wire.Respond(req, sip.StatusServiceUnavailable, "Service Unavailable")).String())
 	}
@@ -196,14 +196,14 @@ func (r *fedRun) atOwner(req *sip.Request, f forwardedRequest) []byte {
 }
 
 // forwarded receives a request from another node, in the remote user's actor.
-func (s *federation) forwarded(c *router.Ctx, body []byte, reply func([]byte, error)) {
+func (s *federation) forwarded(c *router.Ctx, f forwardedRequest, reply func([]byte, error)) {
 	c.Pin()
 	go func() {
 		defer c.Unpin()
 		var text []byte
 		s.ifRunning(func(r *fedRun) {
 			r.guard(func() {
-				if req, f := s.decodeForwarded(body); req != nil {
+				if req := s.parseForwarded(f); req != nil {
 					text = r.handle(req, f)
 				}
 			})

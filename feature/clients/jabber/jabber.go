@@ -19,6 +19,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/monitor"
 	"muster/router"
 )
@@ -66,16 +67,18 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
-	reg.OldOnCall(askSpend, f.spend)
+	reg.OnCall(askSpend, router.Immediately(f.spend))
 	reg.HandleIQ(router.Account, nsDirectory, "directory", handleDirectory)
 
 	f.uds = router.Part[UDS](reg.Env())
 	f.router.Soft().OnChange(f.owners.changed)
-	reg.OldOnCall(askRemember, func(c *router.Ctx, body []byte, reply func([]byte, error)) { reply(nil, f.storeToken(c.User(), body)) })
+	reg.OnCall(askRemember, router.Immediately(func(c *router.Ctx, t tokenRecord) (rpc.None, error) {
+		return rpc.None{}, f.storeToken(c.User(), t)
+	}))
 
 	reg.Watch(user.Table, f.trace.userChanged)
-	reg.OldOnCallNode(askSteps, func(name []byte) []byte { return encodeAnswer(f.localSteps(string(name))) })
-	reg.OldOnCallNode(askUnsupported, func([]byte) []byte { return encodeAnswer(f.Unsupported()) })
+	reg.OnCallNode(askSteps, f.localSteps)
+	reg.OnCallNode(askUnsupported, func(rpc.None) []Unsupported { return f.Unsupported() })
 	return nil
 }
 

@@ -3,7 +3,6 @@ package jabber
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"strconv"
 	"strings"
 	"sync"
@@ -16,12 +15,14 @@ import (
 	"muster/fsm/user"
 	"muster/internal/admin/jabberapi"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
 // The steps of one login can reach different nodes. Each node keeps its latest of each step in memory, and a query merges them.
 const (
-	askSteps     = "jabber.steps"
+	askSteps rpc.Node[string, loginSteps] = "jabber.steps"
+
 	queryTimeout = 2 * time.Second
 	xmppFollows  = time.Minute // a SOAP login within this time
 	maxTraceText = 200         // bytes
@@ -123,7 +124,7 @@ func (t *loginTrace) userChanged(c fsm.Change) {
 	if c.After == nil {
 		t.mu.Lock()
 		defer t.mu.Unlock()
-		delete(t.users, string(c.Key))
+		delete(t.users, user.Table.KeyOf(c))
 	}
 }
 
@@ -154,24 +155,18 @@ func (f *Feature) addLatestLogin(ctx context.Context, u jid.JID, out *jabberapi.
 }
 
 // askNodes passes each node's answer to fn. It returns the names of the nodes that serve clients and gave none.
-func askNodes[T any](ctx context.Context, r *router.Router, method, query string, fn func(node string, answer T)) string {
+func askNodes[Q, A any](ctx context.Context, r *router.Router, method rpc.Node[Q, A], query Q, fn func(node string, answer A)) string {
 	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
 	defer cancel()
 
 	var unanswered []string
-	answers := r.OldCallNodes(ctx, method, []byte(query))
+	answers := r.CallNodes(ctx, method, query)
 	for _, n := range cluster.Nodes(r.State()) {
-		var answer T
-		if json.Unmarshal(answers[n.ID], &answer) == nil {
+		if answer, ok := answers[n.ID]; ok {
 			fn(n.Name, answer)
 		} else if !n.Witness {
 			unanswered = append(unanswered, n.Name)
 		}
 	}
 	return strings.Join(unanswered, ", ")
-}
-
-func encodeAnswer(answer any) []byte {
-	encoded, _ := json.Marshal(answer) // nil counts as no answer
-	return encoded
 }

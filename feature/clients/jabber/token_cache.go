@@ -11,14 +11,15 @@ import (
 	"time"
 
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router/presencestore"
 )
 
 // The digests of a user's verified tokens are one row of the soft state, which the home node writes and every node holds.
 // A failover therefore does not send the failed node's clients to CUCM.
 const (
-	askRemember = "jabber.remember-token"
-	tokensRow   = "cucm-tokens"
+	askRemember rpc.Actor[tokenRecord, rpc.None] = "jabber.remember-token"
+	tokensRow                                    = "cucm-tokens"
 
 	trustedFor    = 30 * time.Second // for new sessions; it spans the SOAP and the XMPP step of one login
 	rememberedFor = 24 * time.Hour   // CUCM's longest token lifetime
@@ -83,10 +84,7 @@ func (f *Feature) knownToken(u jid.JID, digest string) (tokenRecord, bool) {
 }
 
 func (f *Feature) rememberToken(ctx context.Context, u jid.JID, t tokenRecord) error {
-	body, err := json.Marshal(t)
-	if err == nil {
-		_, err = f.router.OldCall(ctx, u, askRemember, body)
-	}
+	_, err := f.router.Call(ctx, u, askRemember, t)
 	return err
 }
 
@@ -99,11 +97,7 @@ func (f *Feature) rejectKnown(ctx context.Context, u jid.JID, token string) {
 }
 
 // storeToken runs in the user's actor.
-func (f *Feature) storeToken(u jid.JID, body []byte) error {
-	var t tokenRecord
-	if err := json.Unmarshal(body, &t); err != nil {
-		return err
-	}
+func (f *Feature) storeToken(u jid.JID, t tokenRecord) error {
 	if t.revoked(f.knownTokens(u)) {
 		return errRevoked
 	}

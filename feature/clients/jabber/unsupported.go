@@ -8,10 +8,11 @@ import (
 	"time"
 
 	"muster/internal/operation"
+	"muster/internal/rpc"
 )
 
 const (
-	askUnsupported = "jabber.unsupported"
+	askUnsupported rpc.Node[rpc.None, []Unsupported] = "jabber.unsupported"
 
 	// maxUnsupported bounds each kind by itself, because anyone can name a SASL mechanism.
 	maxUnsupported = 50
@@ -82,7 +83,7 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 
 	var all []Unsupported
-	unanswered := askNodes(ctx, f.router, askUnsupported, "", func(_ string, some []Unsupported) { all = append(all, some...) })
+	unanswered := askNodes(ctx, f.router, askUnsupported, rpc.None{}, func(_ string, some []Unsupported) { all = append(all, some...) })
 	slices.SortStableFunc(all, func(a, b Unsupported) int { return a.Last.Compare(b.Last) })
 
 	var total unsupportedCounts

@@ -30,7 +30,9 @@ func (f *Feature) mirrorShared(im *userdata.Import, node string, payload *stanza
 
 func exportPrivate(r fsm.Reader, who jid.JID, b *stanza.Builder) {
 	b.Open("query", stanza.NSPrivate)
-	r.Scan(state.Elements, fsm.Prefix(who.String()), nil, func(_, xml []byte) bool { b.Raw(xml); return true })
+	for xml := range state.Elements.Values(r, who.String()) {
+		b.Raw(xml)
+	}
 	b.Close()
 }
 

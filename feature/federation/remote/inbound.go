@@ -14,6 +14,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
@@ -22,9 +23,73 @@ import (
 // What other servers send comes to the place of its sender, where one stanza is dealt with after the other. Messages that
 // are kept go into the log together, in their order, as many as have come meanwhile.
 
-// askReceiveAll brings stanzas to their sender's actor: a byte of flags, then each stanza behind its length. The answer
-// is how many were handled, from the first on; the others have to be sent again.
-const askReceiveAll = "federation.receive-all"
+// askReceiveAll brings stanzas to their sender's actor.
+const askReceiveAll rpc.Actor[batch, handled] = "federation.receive-all"
+
+// batch is sent as a byte of flags, then each stanza behind its length.
+type batch struct {
+	stanzas []*stanza.Packet
+	ids     []router.Transfer // nil: the stanzas have no identity
+	again   bool
+}
+
+func (b *batch) EncodeRPC() []byte {
+	var flags byte
+	if b.again {
+		flags = flagAgain
+	}
+	if b.ids != nil {
+		flags |= flagTransfers
+	}
+	if b.ids != nil && b.ids[0].Checked != 0 {
+		flags |= flagChecked
+	}
+
+	body := []byte{flags}
+	for i, p := range b.stanzas {
+		if flags&flagTransfers != 0 {
+			body = wire.AppendUint64(wire.AppendUint64(body, uint64(b.ids[i].Time)), b.ids[i].ID)
+		}
+		if flags&flagChecked != 0 {
+			body = wire.AppendUint64(body, b.ids[i].Checked)
+		}
+		body = wire.AppendText(body, stanza.AppendBinary(nil, p))
+	}
+	return body
+}
+
+func (b *batch) DecodeRPC(body []byte) error {
+	in := wire.Reader{B: body}
+	flags := in.Byte()
+	b.again = flags&flagAgain != 0
+	for len(in.B) > 0 {
+		if flags&flagTransfers != 0 {
+			id := router.Transfer{Time: int64(in.Uint64()), ID: in.Uint64()}
+			if flags&flagChecked != 0 {
+				id.Checked = in.Uint64()
+			}
+			b.ids = append(b.ids, id)
+		}
+
+		p, err := stanza.DecodeBinary(in.Bytes())
+		if err != nil {
+			return err
+		}
+		b.stanzas = append(b.stanzas, p)
+	}
+	return nil
+}
+
+// handled counts the stanzas of a batch that were handled, from the first on. The others have to be sent again.
+type handled uint64
+
+func (h *handled) EncodeRPC() []byte { return binary.AppendUvarint(nil, uint64(*h)) }
+
+func (h *handled) DecodeRPC(body []byte) error {
+	n, _ := binary.Uvarint(body)
+	*h = handled(n)
+	return nil
+}
 
 // atOnce is how many stanzas go into the log together at the most.
 const atOnce = 32
@@ -46,32 +111,9 @@ const (
 // ReceiveOnce is Receive with the identity of each stanza, by which the message log discards repeats.
 func (f *Feature) ReceiveOnce(ctx context.Context, ps []*stanza.Packet, ids []router.Transfer, again bool) (dealt int, err error) {
 	all := ps[:min(len(ps), atOnce)]
-	from := ps[0].From.Bare()
-	checked := ids != nil && ids[0].Checked != 0
-	var body []byte
-	for i, p := range all {
-		if ids != nil {
-			body = wire.AppendUint64(wire.AppendUint64(body, uint64(ids[i].Time)), ids[i].ID)
-		}
-		if checked {
-			body = wire.AppendUint64(body, ids[i].Checked)
-		}
-		body = wire.AppendText(body, stanza.AppendBinary(nil, p))
-	}
-	answer, err := f.r.OldCallWithRetryFlag(ctx, from, askReceiveAll, func(lost bool) []byte {
-		first := byte(0)
-		if again || lost {
-			first = flagAgain
-		}
-		if ids != nil {
-			first |= flagTransfers
-		}
-		if checked {
-			first |= flagChecked
-		}
-		return append([]byte{first}, body...)
+	n, err := f.r.CallWithRetryFlag(ctx, ps[0].From.Bare(), askReceiveAll, func(lost bool) batch {
+		return batch{all, ids, again || lost}
 	})
-	n, _ := binary.Uvarint(answer)
 	return min(int(n), len(all)), err
 }
 
@@ -108,41 +150,25 @@ type delivery struct {
 	reply func(dealt int, err error)
 }
 
-func (f *Feature) receivedAll(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	var all [][]byte
-	var ids []router.Transfer
-	s := wire.Reader{B: body}
-	flags := s.Byte()
-	for len(s.B) > 0 && !s.Bad {
-		if flags&flagTransfers != 0 {
-			ids = append(ids, router.Transfer{Time: int64(s.Uint64()), ID: s.Uint64()})
-			if flags&flagChecked != 0 {
-				ids[len(ids)-1].Checked = s.Uint64()
-			}
-		}
-		all = append(all, s.Bytes())
-	}
-	f.arrive(c, all, ids, flags&flagAgain != 0, func(dealt int, err error) {
+// arrive answers askReceiveAll.
+func (f *Feature) arrive(c *router.Ctx, in batch, reply func(handled, error)) {
+	a := senderOf(c)
+	d := &delivery{left: len(in.stanzas), dealt: len(in.stanzas), reply: func(dealt int, err error) {
 		if dealt > 0 {
 			err = nil // the answer to those behind comes with the next question
 		}
-		reply(binary.AppendUvarint(nil, uint64(dealt)), err)
-	})
-}
+		reply(handled(dealt), err)
+	}}
 
-// arrive takes in stanzas in their binary form.
-func (f *Feature) arrive(c *router.Ctx, all [][]byte, ids []router.Transfer, again bool, reply func(dealt int, err error)) {
-	a, d := senderOf(c), &delivery{left: len(all), dealt: len(all), reply: reply}
 	var arrived []arrival
-	for i, b := range all {
-		p, err := stanza.DecodeBinary(b)
-		if err != nil || p.From.Bare() != c.User() {
+	for i, p := range in.stanzas {
+		if p.From.Bare() != c.User() {
 			reply(0, fault.New(fault.BadRequest, "federation.receive", c.User().String(), "malformed stanza"))
 			return
 		}
-		arrived = append(arrived, arrival{p: authorship.FromPeer(c, p), of: d, place: i, again: again})
-		if ids != nil {
-			arrived[i].id = ids[i]
+		arrived = append(arrived, arrival{p: authorship.FromPeer(c, p), of: d, place: i, again: in.again})
+		if in.ids != nil {
+			arrived[i].id = in.ids[i]
 		}
 	}
 	a.arriving = append(a.arriving, arrived...)

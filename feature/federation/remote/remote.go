@@ -24,6 +24,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -87,8 +88,8 @@ func (*Feature) Name() string { return "remote" }
 
 // RPCs to nodes. The previous release knows them by these names.
 const (
-	askWake  = "federation.wake" // send whatever is queued
-	askRetry = "components.back" // the domain in the body is reachable again
+	askWake  rpc.Node[rpc.None, rpc.None] = "federation.wake" // send whatever is queued
+	askRetry rpc.Node[string, rpc.None]   = "components.back" // a domain is reachable again
 )
 
 const askTime = 3 * time.Second
@@ -99,13 +100,16 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		return nil // nothing could be queued
 	}
 	reg.Serve(router.ServiceDomain{Name: "remote", Transport: f.transportOf, Domains: f.domains, Receive: f.sendTransient, Enqueue: f.enqueue, Leave: f.leave})
-	reg.OldOnCall(askReceiveAll, f.receivedAll)
+	reg.OnCall(askReceiveAll, f.arrive)
 	reg.Watch(message.Messages, f.queued)
 	reg.Watch(user.MoveTable, f.moveEnded)
 	reg.Watch(user.RenameTable, f.moveEnded)
 	reg.OnRehome(f.wakeAll)
-	reg.OldOnCallNode(askWake, func([]byte) []byte { f.wakeAll(); return nil })
-	reg.OldOnCallNode(askRetry, f.retry)
+	reg.OnCallNode(askWake, func(rpc.None) rpc.None {
+		f.wakeAll()
+		return rpc.None{}
+	})
+	reg.OnCallNode(askRetry, f.retry)
 	reg.Schedule(router.Job{Name: "federation", Every: sweepInterval, Step: f.sweep})
 	f.followRestore(reg)
 	return nil
@@ -192,11 +196,10 @@ func (f *Feature) EachQueue(fn func(owner jid.JID, stanzas int)) {
 func (f *Feature) Reachable(domain string) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	f.r.OldCallNodes(ctx, askRetry, []byte(domain))
+	f.r.CallNodes(ctx, askRetry, domain)
 }
 
-func (f *Feature) retry(body []byte) []byte {
-	domain := string(body)
+func (f *Feature) retry(domain string) rpc.None {
 	for _, t := range f.transports {
 		if t.Retry != nil {
 			t.Retry(domain)
@@ -207,7 +210,7 @@ func (f *Feature) retry(body []byte) []byte {
 			f.Resume(owner)
 		}
 	})
-	return nil
+	return rpc.None{}
 }
 
 // Queued reports whether a JID has queued stanzas.
@@ -232,7 +235,7 @@ func (f *Feature) Resume(to jid.JID) {
 
 // moveEnded sends what was queued for a user while a move or rename transferred the earlier messages.
 func (f *Feature) moveEnded(ch fsm.Change) {
-	if to, err := jid.Parse(string(ch.Key)); err == nil && ch.After == nil {
+	if to, err := jid.Parse(user.MoveTable.KeyOf(ch)); err == nil && ch.After == nil { // RenameTable has the same key
 		f.Resume(to)
 	}
 }
@@ -270,7 +273,7 @@ const sweepInterval = time.Minute
 
 // sweep finds queues that nobody works on: their node was too busy, or the settings have changed.
 func (f *Feature) sweep(ctx context.Context) (bool, error) {
-	f.r.OldCallNodes(ctx, askWake, nil)
+	f.r.CallNodes(ctx, askWake, rpc.None{})
 	return false, f.expireUnroutable(ctx)
 }
 

@@ -11,6 +11,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/presencestore"
@@ -24,7 +25,7 @@ import (
 const exchangePause = time.Millisecond
 
 // askNothing is an RPC to a remote JID's actor that only responds.
-const askNothing = "remote.nothing"
+const askNothing rpc.Actor[rpc.None, rpc.None] = "remote.nothing"
 
 var errUnconfirmed = fault.New(fault.Unavailable, "remote.send", "",
 	"this cluster was restored from a backup, and sends nothing to other servers until an administrator confirms the restore")
@@ -37,7 +38,7 @@ func (f *Feature) withholds(t *router.Transport) bool {
 
 // followRestore resumes the queues when a restore is confirmed, and makes up for the presence that was withheld.
 func (f *Feature) followRestore(reg *router.Registry) {
-	reg.OldOnCall(askNothing, func(_ *router.Ctx, _ []byte, reply func([]byte, error)) { reply(nil, nil) })
+	reg.OnCall(askNothing, func(_ *router.Ctx, none rpc.None, reply func(rpc.None, error)) { reply(none, nil) })
 
 	var due atomic.Bool
 	wake := jobs.NewSignal()
@@ -61,7 +62,7 @@ func (f *Feature) followRestore(reg *router.Registry) {
 func (f *Feature) awaitConfirmation(ctx context.Context, to jid.JID) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	_, _ = f.r.OldCallWhenCurrent(ctx, to, askNothing, nil) // after a failure, the user's next presence makes up for it
+	_, _ = f.r.CallWhenCurrent(ctx, to, askNothing, rpc.None{}) // after a failure, the user's next presence makes up for it
 }
 
 // exchangePresence probes the federated contacts of this node's online users, and sends them those users' presence.

@@ -16,10 +16,9 @@ func (f *Feature) Dialog(k sipdomain.DialogKey) *sipdomain.Dialog { return state
 
 // DialogKeys returns the keys of all inbound subscriptions.
 func (f *Feature) DialogKeys() (all []sipdomain.DialogKey) {
-	f.r.State().Scan(state.Dialogs, nil, nil, func(k, _ []byte) bool {
-		all = append(all, state.KeyOf(k))
-		return true
-	})
+	for key := range state.Dialogs.Keys(f.r.State()) {
+		all = append(all, key.Parse())
+	}
 	return all
 }
 
@@ -37,10 +36,13 @@ func (f *Feature) dialogChanged(c fsm.Change) {
 	if f.onRow == nil {
 		return
 	}
-	k := state.KeyOf(c.Key)
+	k := state.Dialogs.KeyOf(c).Parse()
 	if c.After != nil {
 		f.onRow(k, nil)
 		return
 	}
-	f.onRow(k, func() *sipdomain.Dialog { return state.Decode(k, c.Before) })
+	f.onRow(k, func() *sipdomain.Dialog {
+		row, _ := state.Dialogs.Before(c)
+		return state.Decode(k, row)
+	})
 }

@@ -33,9 +33,8 @@ func (f *Feature) adoptArrivals(ctx context.Context) (more bool, err error) {
 
 func (f *Feature) arriving() map[jid.JID]bool {
 	users := map[jid.JID]bool{}
-	f.r.State().Scan(user.ArrivalTable, nil, nil, func(k, _ []byte) bool {
-		users[jid.MustParse(string(k))] = true
-		return true
-	})
+	for name := range user.ArrivalTable.Keys(f.r.State()) {
+		users[jid.MustParse(name)] = true
+	}
 	return users
 }

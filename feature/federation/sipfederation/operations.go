@@ -3,7 +3,6 @@ package sipfederation
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -19,6 +18,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/internal/sip/sipdomain"
 	"muster/log"
 )
@@ -40,11 +40,11 @@ type Status struct {
 }
 
 const (
-	askStatus  = "sipfederation.status"
-	statusTime = 3 * time.Second
+	askStatus  rpc.Node[rpc.None, []sipdomain.Status] = "sipfederation.status"
+	statusTime                                        = 3 * time.Second
 )
 
-func (f *Feature) localStatus([]byte) []byte {
+func (f *Feature) localStatus(rpc.None) []sipdomain.Status {
 	var all []sipdomain.Status
 	me, _ := cluster.NodeByID(f.r.State(), f.r.Node())
 	for _, d := range f.SIPDomains().Domains { // order: sorted by the caller
@@ -55,19 +55,15 @@ func (f *Feature) localStatus([]byte) []byte {
 		s.Domain, s.Profile, s.Routing, s.Node = d.Name, d.Profile.Name, cmp.Or(d.Routing, "interdomain"), me.Name
 		all = append(all, s)
 	}
-	out, _ := json.Marshal(all) // strings and numbers
-	return out
+	return all
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	ctx, cancel := context.WithTimeout(ctx, statusTime)
 	defer cancel()
 	out := &Status{Domains: []sipdomain.Status{}}
-	for _, answer := range f.r.OldCallNodes(ctx, askStatus, nil) { // order: sorted below
-		var part []sipdomain.Status
-		if json.Unmarshal(answer, &part) == nil {
-			out.Domains = append(out.Domains, part...)
-		}
+	for _, part := range f.r.CallNodes(ctx, askStatus, rpc.None{}) { // order: sorted below
+		out.Domains = append(out.Domains, part...)
 	}
 	slices.SortFunc(out.Domains, func(a, b sipdomain.Status) int {
 		return cmp.Or(cmp.Compare(a.Domain, b.Domain), cmp.Compare(a.Node, b.Node))
@@ -178,14 +174,16 @@ const maxUsers = 1000
 
 func (f *Feature) users(_ context.Context, in *UsersInput) (*Users, error) {
 	out := &Users{Users: []string{}}
-	f.r.State().Scan(user.RemoteTable, nil, nil, func(k, v []byte) bool {
-		if string(v) == user.SIPTransport && string(k) > in.After {
-			if out.More = len(out.Users) == maxUsers; !out.More {
-				out.Users = append(out.Users, string(k))
-			}
+	for name, transport := range user.RemoteTable.Range(f.r.State()).After(in.After).All() {
+		if transport != user.SIPTransport {
+			continue
 		}
-		return !out.More
-	})
+		if len(out.Users) == maxUsers {
+			out.More = true
+			break
+		}
+		out.Users = append(out.Users, name)
+	}
 	return out, nil
 }
 

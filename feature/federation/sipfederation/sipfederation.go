@@ -115,7 +115,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Dialogs, f.dialogChanged)
 	reg.Watch(roster.Rosters, f.rosterChanged)
 	reg.Schedule(router.Job{Name: "sipfederation-arrivals", Step: f.adoptArrivals, Tables: []fsm.AnyTable{user.ArrivalTable}, Event: "sipfederation_adoption_failed"})
-	reg.OldOnCallNode(askStatus, f.localStatus)
+	reg.OnCallNode(askStatus, f.localStatus)
 	return nil
 }
 

@@ -23,6 +23,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
+	"muster/internal/rpc"
 	"muster/internal/security/fips"
 	"muster/router"
 	"muster/router/stanza"
@@ -30,7 +31,6 @@ import (
 
 const (
 	namespace = "http://jabber.org/protocol/bytestreams"
-	question  = "bytestreams.activate"
 	// Listener is the edge's name in the node table.
 	Listener = "bytestreams"
 )
@@ -82,6 +82,9 @@ func New() *Feature { return &Feature{waiting: map[string][]*half{}} }
 // Name implements router.Feature.
 func (*Feature) Name() string { return "bytestreams" }
 
+// question takes a stream's name. The node that has the stream responds with "joined".
+const question rpc.Node[string, string] = "bytestreams.activate"
+
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
@@ -96,7 +99,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Describe(scope, router.Description{Identity: router.Identity{Category: "proxy", Type: "bytestreams", Name: "File transfer proxy"}})
 	reg.Advertise(scope, namespace)
 	reg.HandleIQ(scope, namespace, "query", f.handle)
-	reg.OldOnCallNode(question, f.activate)
+	reg.OnCallNode(question, f.activate)
 	return nil
 }
 
@@ -155,8 +158,8 @@ func (f *Feature) askAll(iq *stanza.Packet, name string) {
 	defer panics.Recover(f.r.Logger(), "bytestream_panicked", nil)
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	for _, answer := range f.r.OldCallNodes(ctx, question, []byte(name)) { // order: one of them has the stream at most
-		if string(answer) == "joined" {
+	for _, answer := range f.r.CallNodes(ctx, question, name) { // order: one of them has the stream at most
+		if answer == "joined" {
 			f.r.RoutePacket(iq.Result(nil))
 			return
 		}
@@ -165,21 +168,21 @@ func (f *Feature) askAll(iq *stanza.Packet, name string) {
 }
 
 // activate joins the two clients of a stream, if they wait here.
-func (f *Feature) activate(name []byte) []byte {
+func (f *Feature) activate(name string) string {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	two := f.waiting[string(name)]
+	two := f.waiting[name]
 	if len(two) != 2 {
-		return nil
+		return ""
 	}
-	delete(f.waiting, string(name))
+	delete(f.waiting, name)
 	f.joined.Add(1)
 	p := &pair{conns: [2]net.Conn{two[0].conn, two[1].conn}}
 	p.both.Add(2)
 	p.last.Store(time.Now().UnixNano())
 	two[0].with <- p
 	two[1].with <- p
-	return []byte("joined")
+	return "joined"
 }
 
 // Join takes a client's connection that names a stream, and hands on what it sends until either ends. False: there is no

@@ -46,7 +46,7 @@ func TestJoined(t *testing.T) {
 	if f.Join(name, third, func() error { return nil }) {
 		t.Error("a third client was taken")
 	}
-	if f.activate([]byte("another")) != nil || string(f.activate([]byte(name))) != "joined" {
+	if f.activate("another") != "" || f.activate(name) != "joined" {
 		t.Fatal("not joined")
 	}
 	for i, text := range []string{"the file", "thanks"} {

@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,6 +16,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/internal/storage/fileid"
 	"muster/router/jobs"
 )
@@ -26,7 +26,8 @@ import (
 // and a repeated one continues from the rows.
 
 const (
-	drainQuery = "files.drain"
+	drainQuery rpc.Node[drainNotice, rpc.None] = "files.drain"
+
 	drainLease = 10 * time.Minute // also how long the outcome of a drain waits to be collected
 	drainRenew = 10 * time.Second // between announcements, which a restarted node has missed
 	drainWait  = 5 * time.Second  // for which one call of Drain waits
@@ -92,24 +93,23 @@ func (s *drains) update(fn func()) {
 	fn()
 }
 
-func (f *Feature) answerDrain(body []byte) []byte {
-	var notice drainNotice
-	if json.Unmarshal(body, &notice) == nil {
-		f.drains.update(func() {
-			if f.drains.leases[notice.Node] = time.Now().Add(drainLease); !notice.Draining {
-				delete(f.drains.leases, notice.Node)
-			}
-		})
-	}
-	return nil
+func (f *Feature) answerDrain(notice drainNotice) rpc.None {
+	f.drains.update(func() {
+		if notice.Draining {
+			f.drains.leases[notice.Node] = time.Now().Add(drainLease)
+		} else {
+			delete(f.drains.leases, notice.Node)
+		}
+	})
+	return rpc.None{}
 }
 
 func (f *Feature) announceDrain(ctx context.Context, node uint32, draining bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	body, _ := json.Marshal(drainNotice{node, draining}) // a number and a flag
-	f.answerDrain(body)
-	f.r.OldCallNodes(ctx, drainQuery, body)
+	notice := drainNotice{node, draining}
+	f.answerDrain(notice)
+	f.r.CallNodes(ctx, drainQuery, notice)
 }
 
 // Drain returns nil when a node can be removed without losing a file. It starts a drain, or joins the one that is running.

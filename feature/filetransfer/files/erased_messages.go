@@ -229,12 +229,11 @@ func (f *Feature) linkedOutsideMessages(files uploadTimes) map[string]bool {
 		if !hasContent || len(files) == 0 {
 			continue
 		}
-		f.r.State().Scan(t, nil, nil, func(_, value []byte) bool {
+		for value := range t.Bytes().Values(f.r.State()) {
 			for key := range fileid.Linked(value) {
 				found[fileid.Public(key)] = true
 			}
-			return true
-		})
+		}
 	}
 	return found
 }

@@ -168,11 +168,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(cluster.NodeTable, func(fsm.Change) { f.nodesChanged() })
 	reg.OnReload(f.nodesChanged)
 	reg.Pipeline.Sent.Add(f.sent)
-	reg.OldOnCallNode(drainQuery, f.answerDrain)
-	reg.OldOnCallNode(reportQuery, f.answerReport)
-	reg.OldOnCallNode(censusQuery, f.answerCensus)
-	reg.OldOnCallNode(scrubQuery, f.answerScrub)
-	reg.OldOnCallNode(whoseQuery, f.answerWho)
+	reg.OnCallNode(drainQuery, f.answerDrain)
+	reg.OnCallNode(reportQuery, f.answerReport)
+	reg.OnCallNode(censusQuery, f.answerCensus)
+	reg.OnCallNode(scrubQuery, f.answerScrub)
+	reg.OnCallNode(whoseQuery, f.answerWho)
 	f.scheduleExpiry(reg)
 	f.scheduleRescans(reg)
 	f.scheduleRetractions(reg)
@@ -266,7 +266,7 @@ func (f *Feature) changed(c fsm.Change) {
 		f.wakeSpread.Send()
 	}
 	f.mu.Lock()
-	f.dropRest(string(c.Key)) // all of it has arrived somewhere
+	f.dropRest(state.Files.KeyOf(c)) // all of it has arrived somewhere
 	f.mu.Unlock()
 	f.outside.poked.Send()
 }

@@ -3,7 +3,6 @@ package files
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"maps"
@@ -17,13 +16,15 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/internal/storage/fileid"
 )
 
 const (
-	reportQuery = "files.report"
-	scrubQuery  = "files.scrub"
-	censusQuery = "files.census"
+	reportQuery rpc.Node[rpc.None, nodeReport] = "files.report"
+	scrubQuery  rpc.Node[rpc.None, rpc.None]   = "files.scrub"
+	censusQuery rpc.Node[rpc.None, rpc.None]   = "files.census"
+
 	checkLimit  = 5 * time.Second  // for a node to look for its replicas when an administrator asks
 	maxReported = 10_000           // missing files that a node's report names; it counts all
 	verifyTime  = 25 * time.Second // for file.verify of one file, within the time limit of a request
@@ -82,11 +83,10 @@ type nodeReport struct {
 	Scrub        scrubProgress `json:"scrub"`
 }
 
-func (f *Feature) answerReport([]byte) []byte {
+func (f *Feature) answerReport(rpc.None) nodeReport {
 	scrub, _ := f.scrubber.status()
-	body, _ := json.Marshal(nodeReport{f.missing.first(maxReported), f.missing.len(), slices.Concat(f.absentObjects.first(maxReported), f.damagedObjects.first(maxReported)),
-		f.count.damaged.Load(), f.count.orphans.Load(), scrub}) // texts, numbers and a time
-	return body
+	return nodeReport{f.missing.first(maxReported), f.missing.len(), slices.Concat(f.absentObjects.first(maxReported), f.damagedObjects.first(maxReported)),
+		f.count.damaged.Load(), f.count.orphans.Load(), scrub}
 }
 
 // checkDisk looks for this node's replicas until ctx ends.
@@ -133,18 +133,18 @@ func (f *Feature) freshCensus(ctx context.Context) *census {
 func (f *Feature) recount(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	f.r.OldCallNodes(ctx, censusQuery, nil)
+	f.r.CallNodes(ctx, censusQuery, rpc.None{})
 }
 
-func (f *Feature) answerCensus([]byte) []byte {
+func (f *Feature) answerCensus(rpc.None) rpc.None {
 	f.wakeCensus.Send()
-	return nil
+	return rpc.None{}
 }
 
-func (f *Feature) answerScrub([]byte) []byte {
+func (f *Feature) answerScrub(rpc.None) rpc.None {
 	f.scrubber.request()
 	f.poke()
-	return nil
+	return rpc.None{}
 }
 
 // census counts the cluster's files by their protection.
@@ -165,11 +165,7 @@ func (f *Feature) takeCensus(ctx context.Context) *census {
 	lacking, badObjects := map[string][]uint32{}, map[string]bool{}
 	asking, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for node, body := range f.r.OldCallNodes(asking, reportQuery, nil) {
-		var report nodeReport
-		if json.Unmarshal(body, &report) != nil {
-			continue
-		}
+	for node, report := range f.r.CallNodes(asking, reportQuery, rpc.None{}) {
 		c.reports[node] = report
 		for _, id := range report.Missing {
 			lacking[id] = append(lacking[id], node)
@@ -375,7 +371,7 @@ func (f *Feature) opVerify(ctx context.Context, in *VerifyRequest) (*Verified, e
 func (f *Feature) startScrub(ctx context.Context) *Verified {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	started, l := f.r.OldCallNodes(ctx, scrubQuery, nil), f.layout(0)
+	started, l := f.r.CallNodes(ctx, scrubQuery, rpc.None{}), f.layout(0)
 	out := &Verified{Text: textFilesScrubStarted.Text()}
 	for _, id := range slices.Sorted(maps.Keys(l.nodes)) {
 		result := "started"

@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"encoding/json"
 	"math/rand/v2"
 	"net/netip"
 	"slices"
@@ -18,6 +17,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/process/panics"
+	"muster/internal/rpc"
 	"muster/internal/storage/fileid"
 	"muster/router"
 	"muster/router/stanza"
@@ -35,7 +35,8 @@ const (
 	sameFetch  = 10 * time.Minute
 	maxSeen    = 20_000          // fetches that are remembered, to recognise the parts of one
 	whoTime    = 3 * time.Second // for the nodes to say who is at an address
-	whoseQuery = "files.who"
+
+	whoseQuery rpc.Node[[]string, map[string][]string] = "files.who" // the users at each of some IP addresses
 )
 
 // chronicle gathers what happens to files.
@@ -182,14 +183,10 @@ func (f *Feature) name(events []state.Event) {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), whoTime)
 	defer cancel()
-	question, _ := json.Marshal(from) // texts
 	there := map[string][]string{}
-	for _, answer := range f.r.OldCallNodes(ctx, whoseQuery, question) { // order: the names are sorted
-		var some map[string][]string
-		if json.Unmarshal(answer, &some) == nil {
-			for at, users := range some { // order: likewise
-				there[at] = append(there[at], users...)
-			}
+	for _, some := range f.r.CallNodes(ctx, whoseQuery, from) { // order: the names are sorted
+		for at, users := range some { // order: likewise
+			there[at] = append(there[at], users...)
 		}
 	}
 	for i := range events {
@@ -233,11 +230,7 @@ func (f *Feature) recipients(id string, latest []state.Event) (out []string) {
 }
 
 // answerWho answers another node that asks whose clients are at some addresses.
-func (f *Feature) answerWho(body []byte) []byte {
-	var from []string
-	if json.Unmarshal(body, &from) != nil {
-		return nil
-	}
+func (f *Feature) answerWho(from []string) map[string][]string {
 	out := map[string][]string{}
 	for _, s := range f.r.SessionList(maxSessions) {
 		at := host(s.Remote)
@@ -245,8 +238,7 @@ func (f *Feature) answerWho(body []byte) []byte {
 			out[at] = append(out[at], u.Bare().String())
 		}
 	}
-	b, _ := json.Marshal(out) // texts
-	return b
+	return out
 }
 
 const maxSessions = 1_000_000 // of a node: all

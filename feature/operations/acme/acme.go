@@ -84,7 +84,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		Tables: []fsm.AnyTable{config.SettingTable, config.DomainTable, cluster.SecretTable}, AfterRestore: true, OwnAlarm: true, Event: "acme_failed"})
 	reg.Schedule(router.Job{Name: "acme-listener", Where: jobs.EveryNode, Step: f.listen, Begin: func() func() { return f.responder.close },
 		Tables: []fsm.AnyTable{config.SettingTable}, Wake: f.responder.ended, FirstRetry: time.Second, MaxRetry: 5 * time.Second, OwnAlarm: true})
-	reg.OldOnCallNode(askNode, f.answerNode)
+	reg.OnCallNode(askNode, f.answerNode)
 	return nil
 }
 

@@ -6,11 +6,12 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/internal/rpc"
 )
 
 const (
-	askNode    = "acme.node" // the body is empty, or the key authorizations to serve
-	askTimeout = 3 * time.Second
+	askNode    rpc.Node[*challenges, Node] = "acme.node" // a nil request only asks for the status
+	askTimeout                             = 3 * time.Second
 )
 
 // Node is one node's part in the status.
@@ -21,10 +22,16 @@ type Node struct {
 	Problem   string `json:"problem"`
 }
 
-func (f *Feature) answerNode(body []byte) []byte {
-	var answers map[string]string
-	if json.Unmarshal(body, &answers) == nil {
-		f.responder.offer(answers)
+// challenges are the key authorizations to serve. They are JSON, but null withdraws all, unlike an empty request.
+type challenges map[string]string
+
+func (c *challenges) EncodeRPC() []byte { return rpc.Encode(map[string]string(*c)) }
+
+func (c *challenges) DecodeRPC(body []byte) error { return json.Unmarshal(body, c) }
+
+func (f *Feature) answerNode(offered *challenges) Node {
+	if offered != nil {
+		f.responder.offer(*offered)
 	}
 	var n Node
 	n.Listening, n.Problem = f.responder.status()
@@ -32,21 +39,20 @@ func (f *Feature) answerNode(body []byte) []byte {
 		installed, _ := f.store.InstalledCertificate() // the alarm reports the error
 		n.Serves = f.served.Certificate().Leaf.Equal(installed.Leaf)
 	}
-	reply, _ := json.Marshal(n) // plain data
-	return reply
+	return n
 }
 
 // askNodes returns a row for each node that serves clients.
-func (f *Feature) askNodes(ctx context.Context, body []byte) (all []Node) {
+func (f *Feature) askNodes(ctx context.Context, offered *challenges) (all []Node) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	replies := f.router.OldCallNodes(ctx, askNode, body)
+	replies := f.router.CallNodes(ctx, askNode, offered)
 	for _, member := range cluster.Nodes(f.router.State()) {
 		if member.Witness {
 			continue
 		}
-		var n Node
-		if json.Unmarshal(replies[member.ID], &n) != nil {
+		n, ok := replies[member.ID]
+		if !ok {
 			n.Problem = textSilent.Text()
 		}
 		n.Node = member.Name
@@ -57,8 +63,7 @@ func (f *Feature) askNodes(ctx context.Context, body []byte) (all []Node) {
 
 // publish is the publisher of an order.
 func (f *Feature) publish(ctx context.Context, answers map[string]string) (listening bool, problems []string) {
-	body, _ := json.Marshal(answers) // plain data
-	for _, n := range f.askNodes(ctx, body) {
+	for _, n := range f.askNodes(ctx, new(challenges(answers))) {
 		listening = listening || n.Listening != ""
 		if n.Problem != "" {
 			problems = append(problems, n.Node+": "+n.Problem)

@@ -6,7 +6,6 @@ package activity
 
 import (
 	"context"
-	"encoding/json"
 	"math"
 	"sync"
 	"time"
@@ -14,12 +13,14 @@ import (
 	"muster/auth/history"
 	"muster/fsm/cluster"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/jobs"
 )
 
 const (
-	askPage      = "activity.page"
+	askPage rpc.Node[string, *page] = "activity.page" // the users after a JID
+
 	askTime      = 5 * time.Second
 	pageBytes    = 256 << 10            // of JIDs and their activity in one answer, well below a link's frame
 	entryBytes   = 64                   // of an encoded Activity
@@ -58,7 +59,7 @@ func (*Feature) Name() string { return "activity" }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r, f.host = reg.Router(), router.Part[Host](reg.Env())
 	if f.host != nil {
-		reg.OldOnCallNode(askPage, f.answerPage)
+		reg.OnCallNode(askPage, f.answerPage)
 		reg.Schedule(router.Job{Name: "activity", Where: jobs.EveryNode, Every: sampleEvery, Delayed: true, Step: f.sampleSessions})
 	}
 	return nil
@@ -79,9 +80,9 @@ type page struct {
 	Next  string // the request for the next page; "": this is the last
 }
 
-func (f *Feature) answerPage(after []byte) []byte {
+func (f *Feature) answerPage(after string) *page {
 	out, size := page{Users: map[string]history.Activity{}}, 0
-	err := f.host.LoginHistory().EachActive(string(after), func(user string, a history.Activity) bool {
+	err := f.host.LoginHistory().EachActive(after, func(user string, a history.Activity) bool {
 		out.Users[user] = a
 		size += len(user) + entryBytes
 		if size >= pageBytes {
@@ -93,8 +94,7 @@ func (f *Feature) answerPage(after []byte) []byte {
 		return nil // the node counts as missing
 	}
 
-	answer, _ := json.Marshal(out) // texts and numbers
-	return answer
+	return &out
 }
 
 // Census asks all nodes, unless it has just done so.
@@ -143,13 +143,12 @@ func (f *Feature) askNodes(ctx context.Context) Census {
 
 func (f *Feature) askNode(ctx context.Context, node uint32) (pages []page, complete bool) {
 	for after := ""; ; {
-		var p page
-		answer, err := f.r.OldCallNode(ctx, node, askPage, []byte(after))
-		if err != nil || json.Unmarshal(answer, &p) != nil {
+		p, err := f.r.CallNode(ctx, node, askPage, after)
+		if err != nil || p == nil {
 			return pages, false
 		}
 
-		pages, after = append(pages, p), p.Next
+		pages, after = append(pages, *p), p.Next
 		if after == "" {
 			return pages, true
 		}

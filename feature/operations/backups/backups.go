@@ -151,10 +151,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r, f.dataDir = reg.Router(), reg.Env().DataDir
 	f.loadDamage(reg.Env())
 	f.system = f.hub.System(outside.Spec{Name: "backup", Test: "muster test backup", Config: f.destinationConfig, Eager: true, OwnAlarm: true})
-	reg.OldOnCallNode(askActivity, f.answerActivity)
-	reg.OldOnCallNode(askList, f.answerList)
-	reg.OldOnCallNode(askCheck, f.answerCheck)
-	reg.OldOnCallNode(askVerified, f.answerVerified)
+	reg.OnCallNode(askActivity, f.answerActivity)
+	reg.OnCallNode(askList, f.answerList)
+	reg.OnCallNode(askCheck, f.answerCheck)
+	reg.OnCallNode(askVerified, f.answerVerified)
 	if f.host != nil {
 		f.declareJobs(reg)
 	}

@@ -2,17 +2,17 @@ package backups
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"muster/feature/operations/backups/state"
 	"muster/internal/fault"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/internal/storage/backupfile"
 )
 
-const askVerified = "backups.verified"
+const askVerified rpc.Node[rpc.None, *evidence] = "backups.verified"
 
 var (
 	textUnscheduled = phrase.New("checklist.backups.unscheduled", "No backups are scheduled, so all data would be lost with the cluster. Set backup.folder or backup.destination, then run muster secret set backup-passphrase. If you have turned the schedule off, set backup.daily.")
@@ -48,13 +48,15 @@ func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 		}
 	}
 
-	answers, verified := f.r.OldCallNodes(ctx, askVerified, nil), false
+	answers, verified := f.r.CallNodes(ctx, askVerified, rpc.None{}), false
 	for _, n := range state.Scheduled(f.r.State()) {
-		var e evidence
-		if json.Unmarshal(answers[n.ID], &e) != nil {
+		e := answers[n.ID]
+		if e == nil {
 			err = fault.New(fault.Unavailable, "checklist.list", n.Name, textUnreported.Text(n.Name))
+			continue
 		}
-		if verified = verified || e.Verified; e.Problem != "" {
+		verified = verified || e.Verified
+		if e.Problem != "" {
 			return e.Problem, nil
 		}
 	}
@@ -67,7 +69,7 @@ func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 	return "", err
 }
 
-func (f *Feature) answerVerified([]byte) []byte {
+func (f *Feature) answerVerified(rpc.None) *evidence {
 	if f.host == nil || !f.scheduled() {
 		return nil
 	}
@@ -79,8 +81,7 @@ func (f *Feature) answerVerified([]byte) []byte {
 	} else {
 		e.Verified = f.anyVerified(files)
 	}
-	answer, _ := json.Marshal(e) // plain data
-	return answer
+	return &e
 }
 
 // anyVerified reports whether one of this cluster's backups has passed a manual or a scheduled verification. The latter

@@ -2,18 +2,18 @@ package backups
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"muster/internal/fault"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/internal/storage/backupfile"
 )
 
 // A backup reuses pooled files that an expiry may have found unreferenced, so the two exclude each other. A lock in the
 // repository would need free space. Instead a node announces its activity, and then asks all nodes for theirs.
 
-const askActivity = "backups.activity"
+const askActivity rpc.Node[rpc.None, activity] = "backups.activity"
 
 // activity names the repositories that a node is changing; nil: none.
 type activity struct {
@@ -41,22 +41,20 @@ func (t *target) mayBe(other *target) bool {
 
 var errInUse = fault.New(fault.Conflict, "backup.expire", "", textBackupInUse.Text())
 
-func (f *Feature) answerActivity([]byte) []byte {
+func (f *Feature) answerActivity(rpc.None) activity {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	answer, _ := json.Marshal(f.activity) // plain data
-	return answer
+	return f.activity
 }
 
 // anyNode reports whether the activity of this node or a reachable one matches.
 func (f *Feature) anyNode(ctx context.Context, match func(a activity, own bool) bool) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answers := f.r.OldCallNodes(ctx, askActivity, nil)
-	answers[f.r.Node()] = f.answerActivity(nil) // also while it is declared down
-	for node, answer := range answers {
-		var a activity
-		if json.Unmarshal(answer, &a) == nil && match(a, node == f.r.Node()) {
+	answers := f.r.CallNodes(ctx, askActivity, rpc.None{})
+	answers[f.r.Node()] = f.answerActivity(rpc.None{}) // also while it is declared down
+	for node, a := range answers {
+		if match(a, node == f.r.Node()) {
 			return true
 		}
 	}

@@ -2,7 +2,6 @@ package backups
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"io"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"muster/internal/admin/backupsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/router/secret"
@@ -21,9 +21,9 @@ import (
 
 // Questions to nodes.
 const (
-	askList  = "backups.list"
-	askCheck = "backups.check"
-	askTime  = 5 * time.Second
+	askList  rpc.Node[rpc.None, *backupfile.Folder] = "backups.list"
+	askCheck rpc.Node[order, refusal]               = "backups.check"
+	askTime                                         = 5 * time.Second
 )
 
 // Operations implements operation.Declarer.
@@ -60,7 +60,7 @@ type Kept struct {
 	UnreadableFiles int64 `json:"unreadable_files,omitempty"`
 }
 
-func (f *Feature) answerList([]byte) []byte {
+func (f *Feature) answerList(rpc.None) *backupfile.Folder {
 	if f.host == nil {
 		return nil
 	}
@@ -74,18 +74,16 @@ func (f *Feature) answerList([]byte) []byte {
 	if out.Backups, err = f.local(); err != nil {
 		out.Problem, out.Missing = fault.Explain(err), isMissing(err)
 	}
-	answer, _ := json.Marshal(out) // texts and numbers always can be
-	return answer
+	return &out
 }
 
 // Folders asks all nodes for their backups, and adds those at the destination under this node's name.
 func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.r.OldCallNodes(ctx, askList, nil) { // order: sorted below
-		var one backupfile.Folder
-		if len(answer) > 0 && json.Unmarshal(answer, &one) == nil {
-			all = append(all, one)
+	for _, one := range f.r.CallNodes(ctx, askList, rpc.None{}) { // order: sorted below
+		if one != nil {
+			all = append(all, *one)
 		}
 	}
 	slices.SortFunc(all, func(a, b backupfile.Folder) int { return strings.Compare(a.Node, b.Node) })
@@ -153,21 +151,16 @@ type order struct {
 
 // refusal says why a check did not begin.
 type refusal struct {
-	Code fault.Code `json:"code"`
-	Text string     `json:"text"`
+	Code fault.Code `json:"code,omitzero"`
+	Text string     `json:"text,omitzero"` // "": it did begin
 }
 
-func (f *Feature) answerCheck(body []byte) []byte {
-	var o order
-	err := json.Unmarshal(body, &o)
-	if err == nil {
-		err = f.checkHere(operation.As(context.Background(), operation.Caller{Name: o.By, Surface: o.Surface, Role: o.Role}), o.Name, o.Passphrase)
+func (f *Feature) answerCheck(o order) refusal {
+	ctx := operation.As(context.Background(), operation.Caller{Name: o.By, Surface: o.Surface, Role: o.Role})
+	if err := f.checkHere(ctx, o.Name, o.Passphrase); err != nil {
+		return refusal{fault.CodeOf(err), fault.Explain(err)}
 	}
-	if err == nil {
-		return []byte("{}")
-	}
-	answer, _ := json.Marshal(refusal{fault.CodeOf(err), fault.Explain(err)})
-	return answer
+	return refusal{}
 }
 
 // checkHere begins to check a backup of this node's folder.
@@ -216,19 +209,11 @@ func (f *Feature) Check(ctx context.Context, node, name, passphrase string) erro
 		return fault.New(fault.NotFound, "backup.check", node, "there is no node "+node)
 	}
 	by := operation.CallerOf(ctx)
-	body, err := json.Marshal(order{name, passphrase, by.Name, by.Surface, by.Role})
-	if err != nil {
-		return fault.Wrap(err, fault.BadRequest, "backup.check", name)
-	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	answer, err := f.r.OldCallNode(ctx, n.ID, askCheck, body)
+	no, err := f.r.CallNode(ctx, n.ID, askCheck, order{name, passphrase, by.Name, by.Surface, by.Role})
 	if err != nil {
 		return err
-	}
-	var no refusal
-	if err := json.Unmarshal(answer, &no); err != nil {
-		return fault.Wrap(err, fault.Internal, "backup.check", name)
 	}
 	if no.Text != "" {
 		return fault.New(no.Code, "backup.check", name, no.Text)

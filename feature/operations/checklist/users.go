@@ -44,13 +44,7 @@ func (f facts) contacts(context.Context) (string, error) {
 	return textNoContacts.Text(), nil
 }
 
-func hasRows(r fsm.Reader, t fsm.AnyTable) (found bool) {
-	r.Scan(t, nil, nil, func(_, _ []byte) bool {
-		found = true
-		return false
-	})
-	return found
-}
+func hasRows(r fsm.Reader, t fsm.AnyTable) bool { return !t.Bytes().Range(r).Empty() }
 
 func (f facts) login(ctx context.Context) (string, error) {
 	census := f.Census(ctx)

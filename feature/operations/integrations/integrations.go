@@ -57,8 +57,8 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.hub = reg.Env().Outside
 	f.router = reg.Router()
-	reg.OldOnCallNode(askStatus, f.answerStatus)
-	reg.OldOnCallNode(askResume, f.answerResume)
+	reg.OnCallNode(askStatus, f.answerStatus)
+	reg.OnCallNode(askResume, f.answerResume)
 	return nil
 }
 

@@ -7,10 +7,12 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/router/secret"
 )
 
-const askResume = "integration.resume"
+// askResume takes a system's name. The response is empty if the node has no such system.
+const askResume rpc.Node[string, string] = "integration.resume"
 
 var (
 	textResumed      = phrase.New("integration.resumed", "Resumed %s. If it rejects the credentials again, it is suspended again.")
@@ -41,8 +43,8 @@ func (f *Feature) resume(ctx context.Context, in *Resumption) (*Done, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
 	known, resumed := false, false
-	for _, answer := range f.router.OldCallNodes(ctx, askResume, []byte(strings.ToLower(in.System))) { // order: any
-		known, resumed = known || len(answer) > 0, resumed || string(answer) == "resumed"
+	for _, answer := range f.router.CallNodes(ctx, askResume, strings.ToLower(in.System)) { // order: any
+		known, resumed = known || answer != "", resumed || answer == "resumed"
 	}
 	switch {
 	case resumed:
@@ -53,14 +55,14 @@ func (f *Feature) resume(ctx context.Context, in *Resumption) (*Done, error) {
 	return nil, fault.New(fault.NotFound, "integration.resume", in.System, "there is no such system: list them with muster status integration")
 }
 
-func (f *Feature) answerResume(name []byte) []byte {
-	switch system := f.hub.Lookup(string(name)); {
+func (f *Feature) answerResume(name string) string {
+	switch system := f.hub.Lookup(name); {
 	case system == nil:
-		return nil
+		return ""
 	case system.Resume():
-		return []byte("resumed")
+		return "resumed"
 	}
-	return []byte("not suspended")
+	return "not suspended"
 }
 
 var proxyPassword = secret.Declare(secret.Declaration{

@@ -3,21 +3,20 @@ package integrations
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
-	"muster/fsm/cluster"
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 )
 
 const (
-	askStatus  = "integration.status"
-	askTimeout = 3 * time.Second
-	noResponse = "no response"
+	askStatus  rpc.Node[rpc.None, []Server] = "integration.status"
+	askTimeout                              = 3 * time.Second
+	noResponse                              = "no response"
 )
 
 var (
@@ -83,29 +82,21 @@ func rowsOf(s outside.Status, now time.Time) (rows []Server) {
 	return rows
 }
 
-func (f *Feature) answerStatus([]byte) []byte {
+func (f *Feature) answerStatus(rpc.None) []Server {
 	var rows []Server
 	for _, s := range f.hub.Statuses() {
 		rows = append(rows, rowsOf(s, time.Now())...)
 	}
-	body, _ := json.Marshal(rows) // strings and times
-	return body
+	return rows
 }
 
 func (f *Feature) status(ctx context.Context, q *Query) (*Status, error) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	answers := f.router.OldCallNodes(ctx, askStatus, nil)
-	answers[f.router.Node()] = f.answerStatus(nil) // even if the cluster considers this node down
+	reports, silent := f.router.Survey(ctx, askTimeout, askStatus, rpc.None{})
 	var rows []Server
-	var silent []string
-	for _, n := range cluster.Nodes(f.router.State()) {
-		var its []Server
-		if json.Unmarshal(answers[n.ID], &its) != nil && !n.Witness {
-			silent = append(silent, n.Name)
-		}
-		for _, row := range its {
-			if row.Node = n.Name; q.System == "" || strings.HasPrefix(row.System+"-", strings.ToLower(q.System)+"-") {
+	for _, report := range reports {
+		for _, row := range report.Value {
+			row.Node = report.Node.Name
+			if q.System == "" || strings.HasPrefix(row.System+"-", strings.ToLower(q.System)+"-") {
 				rows = append(rows, row)
 			}
 		}

@@ -8,29 +8,28 @@ package jobs
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
+	"muster/internal/rpc"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
 )
 
 const (
-	askStatus    = "job.status"
-	askTimeout   = 3 * time.Second
-	alarmAfter   = 5 * time.Minute // of failures without a success
-	maxKeysShown = 5               // failing keys in one error text; a job can have thousands
+	askStatus    rpc.Node[rpc.None, []Job] = "job.status"
+	askTimeout                             = 3 * time.Second
+	alarmAfter                             = 5 * time.Minute // of failures without a success
+	maxKeysShown                           = 5               // failing keys in one error text; a job can have thousands
 )
 
 var (
@@ -65,7 +64,7 @@ func (*Feature) Name() string { return "jobs" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
-	reg.OldOnCallNode(askStatus, f.answerStatus)
+	reg.OnCallNode(askStatus, f.answerStatus)
 	return nil
 }
 
@@ -163,7 +162,7 @@ type Job struct {
 }
 
 // answerStatus returns the jobs that run on this node.
-func (f *Feature) answerStatus([]byte) []byte {
+func (f *Feature) answerStatus(rpc.None) []Job {
 	var all []Job
 	for _, s := range f.r.Jobs().Statuses() {
 		j := Job{Job: s.Name, Placement: s.Where, State: running, LastSuccess: s.LastSuccess.Truncate(time.Second), LastFailure: s.LastFailure.Truncate(time.Second)}
@@ -182,23 +181,15 @@ func (f *Feature) answerStatus([]byte) []byte {
 		}
 		all = append(all, j)
 	}
-	body, _ := json.Marshal(all) // strings and times
-	return body
+	return all
 }
 
 // collect returns the jobs of all nodes, sorted by name, and the nodes that did not answer.
 func (f *Feature) collect(ctx context.Context) (all []Job, silent []string) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	answers := f.r.OldCallNodes(ctx, askStatus, nil)
-	answers[f.r.Node()] = f.answerStatus(nil) // even if the cluster considers this node down
-	for _, n := range cluster.Nodes(f.r.State()) {
-		var its []Job
-		if json.Unmarshal(answers[n.ID], &its) != nil && !n.Witness {
-			silent = append(silent, n.Name)
-		}
-		for _, j := range its {
-			j.Node = n.Name
+	reports, silent := f.r.Survey(ctx, askTimeout, askStatus, rpc.None{})
+	for _, report := range reports {
+		for _, j := range report.Value {
+			j.Node = report.Node.Name
 			all = append(all, j)
 		}
 	}

@@ -7,7 +7,6 @@ package logs
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"sync"
@@ -20,14 +19,17 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/logging"
 	"muster/internal/process/panics"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
 const (
-	opSearch     = "log.search" // also the RPC's name
+	opSearch     = "log.search"
 	callTimeout  = 3 * time.Second
 	defaultLimit = 200
 	maxLimit     = 1000
+
+	askSearch rpc.Node[logsapi.Query, *excerpt] = opSearch
 )
 
 var textSilent = phrase.New("log.silent", "The result is incomplete. No log from these nodes: %s.")
@@ -47,7 +49,7 @@ func (*Feature) Name() string { return "logs" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router, f.recent = reg.Router(), router.Part[*logging.Recent](reg.Env())
-	reg.OldOnCallNode(opSearch, f.answer)
+	reg.OnCallNode(askSearch, f.answer)
 	return nil
 }
 
@@ -58,13 +60,11 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-func (f *Feature) answer(body []byte) []byte {
-	var q logsapi.Query
-	if f.recent == nil || json.Unmarshal(body, &q) != nil {
+func (f *Feature) answer(q logsapi.Query) *excerpt {
+	if f.recent == nil {
 		return nil
 	}
-	out, _ := json.Marshal(scan(string(f.recent.Bytes()), q)) // strings and times
-	return out
+	return new(scan(string(f.recent.Bytes()), q))
 }
 
 func (f *Feature) search(ctx context.Context, in *logsapi.Query) (*logsapi.Result, error) {
@@ -79,15 +79,16 @@ func (f *Feature) search(ctx context.Context, in *logsapi.Query) (*logsapi.Resul
 	}
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
-	body, _ := json.Marshal(q) // strings and numbers
 	excerpts := make([]excerpt, len(nodes))
 	var wg sync.WaitGroup
 	for i, n := range nodes { // not CallNodes, which skips a node that is withdrawn from service
 		excerpts[i].node = n.Name
 		wg.Go(func() {
 			defer panics.Recover(f.router.Logger(), "log_search_panicked", nil)
-			answer, err := f.router.OldCallNode(ctx, n.ID, opSearch, body)
-			excerpts[i].answered = err == nil && json.Unmarshal(answer, &excerpts[i]) == nil
+			if answer, _ := f.router.CallNode(ctx, n.ID, askSearch, q); answer != nil {
+				answer.node, answer.answered = n.Name, true
+				excerpts[i] = *answer
+			}
 		})
 	}
 	wg.Wait()

@@ -79,22 +79,23 @@ func (f *Feature) writeTables(_ context.Context, u *user.User, b *stanza.Builder
 }
 
 // writeRows writes a user's rows from a key on, and returns the key at which to continue, or nil.
-func (f *Feature) writeRows(r fsm.Reader, t fsm.AnyTable, u *user.User, b *stanza.Builder, from []byte) (rest []byte) {
+func (f *Feature) writeRows(r fsm.Reader, t fsm.AnyTable, u *user.User, b *stanza.Builder, from []byte) []byte {
 	p, names, examined, size := t.Personal(), compliance.JIDsOf(f.r.State(), *u), 0, 0
-	var prefix []byte
+	rows := t.Bytes().Range(r).From(from)
 	if p.KeyPart == 1 {
-		prefix = []byte(u.Name)
+		rows = rows.StartingWith(u.Name)
 	}
-	r.Scan(t, prefix, from, func(key, value []byte) bool {
-		if examined++; examined > partRows || size > userdata.PartBytes {
-			rest = bytes.Clone(key)
-			return false
+
+	for key, value := range rows.All() {
+		examined++
+		if examined > partRows || size > userdata.PartBytes {
+			return bytes.Clone(key)
 		}
-		parts := fsm.SplitKey(key)
+		parts := strings.Split(string(key), "\x00")
 		mentions := func(name string) bool { return bytes.Contains(value, []byte(name)) }
 		switch {
 		case p.KeyPart > len(parts), p.KeyPart > 0 && parts[p.KeyPart-1] != u.Name, p.KeyPart == 0 && !slices.ContainsFunc(names, mentions):
-			return true
+			continue
 		}
 
 		row, structured := t.Row(value).(protoreflect.ProtoMessage)
@@ -107,9 +108,8 @@ func (f *Feature) writeRows(r fsm.Reader, t fsm.AnyTable, u *user.User, b *stanz
 			writeFields(b.Open("row", ""), row.ProtoReflect())
 		}
 		size += len(key) + len(value)
-		return true
-	})
-	return rest
+	}
+	return nil
 }
 
 // ownerOf returns the present JID of a row's user. A log keeps the JID that its user had at the row's time.

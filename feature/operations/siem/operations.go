@@ -2,7 +2,6 @@ package siem
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"muster/fsm/audit"
@@ -11,11 +10,12 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/internal/rpc"
 )
 
 const (
-	askProblem = "siem.problem"
-	askTimeout = 3 * time.Second
+	askProblem rpc.Node[rpc.None, *string] = "siem.problem"
+	askTimeout                             = 3 * time.Second
 )
 
 // Operations implements operation.Declarer.
@@ -40,12 +40,11 @@ type Status struct {
 }
 
 // answerProblem answers only on the sending node.
-func (f *Feature) answerProblem([]byte) []byte {
+func (f *Feature) answerProblem(rpc.None) *string {
 	if !f.router.Jobs().Status(sendJob).Running {
 		return nil
 	}
-	body, _ := json.Marshal(f.problem()) // a string
-	return body
+	return new(f.problem())
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
@@ -56,10 +55,10 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for id, answer := range f.router.OldCallNodes(ctx, askProblem, nil) {
-		if json.Unmarshal(answer, &out.Problem) == nil {
+	for id, problem := range f.router.CallNodes(ctx, askProblem, rpc.None{}) {
+		if problem != nil {
 			node, _ := cluster.NodeByID(f.router.State(), id)
-			out.Node = node.Name
+			out.Node, out.Problem = node.Name, *problem
 		}
 	}
 	switch {

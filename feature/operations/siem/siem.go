@@ -82,7 +82,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		Begin: func() func() { return f.spool.closeFile }, FirstRetry: time.Second, MaxRetry: 5 * time.Second})
 	reg.Schedule(router.Job{Name: sendJob, Where: jobs.ControlLeader, Step: f.send, Tables: []fsm.AnyTable{audit.StatusTable},
 		Begin: f.beginSending, FirstRetry: time.Second, MaxRetry: time.Second, AfterRestore: true, OwnAlarm: true})
-	reg.OldOnCallNode(askProblem, f.answerProblem)
+	reg.OnCallNode(askProblem, f.answerProblem)
 	return nil
 }
 

@@ -3,21 +3,21 @@ package tlssecurity
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
 
-	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/internal/security/tlspolicy"
 )
 
 const (
-	askStatus      = "tls.status"
-	askReload      = "reload" // as the body of askStatus
+	askStatus rpc.Node[string, report] = "tls.status"
+
+	askReload      = "reload" // as the request of askStatus
 	askTimeout     = 3 * time.Second
 	refreshTimeout = 20 * time.Second // within the time limit of an administrative request
 	refreshPoll    = 200 * time.Millisecond
@@ -81,8 +81,8 @@ type report struct {
 	silent, pending []string // names of nodes
 }
 
-func (f *Feature) answerStatus(body []byte) []byte {
-	if string(body) == askReload {
+func (f *Feature) answerStatus(request string) report {
+	if request == askReload {
 		f.crls.requestReload()
 	}
 	var r report
@@ -104,8 +104,7 @@ func (f *Feature) answerStatus(body []byte) []byte {
 			r.NoDelta = append(r.NoDelta, s.name)
 		}
 	}
-	answer, _ := json.Marshal(r) // plain data
-	return answer
+	return r
 }
 
 func (s sourceStatus) rows() (all []CRL) {
@@ -151,17 +150,10 @@ func (r *report) trim() {
 
 // collect asks all nodes.
 func (f *Feature) collect(ctx context.Context, request string) (all report) {
-	ctx, cancel := context.WithTimeout(ctx, askTimeout)
-	defer cancel()
-	answers := f.r.OldCallNodes(ctx, askStatus, []byte(request))
-	if answers[f.r.Node()] == nil { // the cluster considers this node down
-		answers[f.r.Node()] = f.answerStatus([]byte(request))
-	}
-	for _, n := range cluster.Nodes(f.r.State()) {
-		var its report
-		if json.Unmarshal(answers[n.ID], &its) != nil && !n.Witness {
-			all.silent = append(all.silent, n.Name)
-		}
+	reports, silent := f.r.Survey(ctx, askTimeout, askStatus, request)
+	all.silent = silent
+	for _, r := range reports {
+		n, its := r.Node, r.Value
 		if its.Pending {
 			all.pending = append(all.pending, n.Name)
 		}

@@ -78,7 +78,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.crls = newLoader(f.r.State(), f.r.Node(), f.r.Live(), reg.Env(), f.r.Logger())
 	f.crls.configure() // before any listener opens
 	reg.Schedule(router.Job{Name: "crls", Where: jobs.EveryNode, Keys: f.crls.jobs, Every: time.Minute, Tables: []fsm.AnyTable{config.SettingTable}, Wake: f.crls.wake})
-	reg.OldOnCallNode(askStatus, f.answerStatus)
+	reg.OnCallNode(askStatus, f.answerStatus)
 	return nil
 }
 

@@ -71,11 +71,11 @@ func (f *Feature) Reconcile(ctx context.Context, peerID string) error {
 	}
 	r := f.r.State()
 	var pairs []rosterPair
-	owners := fsm.Keys(r, user.Table, nil)
+	owners := slices.Collect(user.Table.Keys(r))
 	for i, owner := range owners {
-		for _, item := range roster.OwnItems(r, jid.MustParse(string(owner))) {
+		for _, item := range roster.OwnItems(r, jid.MustParse(owner)) {
 			if item.Sub != roster.None && f.lastListedBy(peerID, item.Contact) {
-				pairs = append(pairs, rosterPair{string(owner), item.Contact.String(), item.Revision})
+				pairs = append(pairs, rosterPair{owner, item.Contact.String(), item.Revision})
 			}
 		}
 		if len(pairs) < batchPairs && i < len(owners)-1 {

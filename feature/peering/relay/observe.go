@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -16,8 +17,9 @@ const (
 	resyncID = "peer-resync" // of the probes of a resynchronization, and of their answers
 	verifyID = "peer-verify" // of the pings that verify occupants (XEP-0410)
 
-	askJoined = "relay.joined" // to a user: is a client still in a room
-	askLeft   = "relay.left"   // to a user: a client is no longer in a room
+	// RPCs to a user. The request is a room's JID with the resource of a client.
+	askJoined rpc.Actor[string, rpc.Flag] = "relay.joined" // is the client still in the room
+	askLeft   rpc.Actor[string, rpc.None] = "relay.left"   // the client is no longer in the room
 )
 
 // observe sees each transient inbound stanza in its sender's actor, and reports whether it goes no further.
@@ -121,41 +123,37 @@ func (f *Feature) verifyOccupant(c *router.Ctx, probe *stanza.Packet) {
 		f.queue.Send(c, leave)
 		return
 	}
-	c.Call(probe.To, askJoined, []byte(c.User().String()+"/"+probe.To.Resource), func(c *router.Ctx, joined []byte, err error) {
-		if err == nil && len(joined) == 0 {
+	c.Call(probe.To, askJoined, c.User().String()+"/"+probe.To.Resource, func(c *router.Ctx, joined rpc.Flag, err error) {
+		if err == nil && !joined {
 			f.queue.Send(c, leave)
 		}
 	})
 }
 
-// joined answers with one byte if a client has sent its presence to a room, or may yet resume.
-func (f *Feature) joined(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	room, name, _ := strings.Cut(string(body), "/")
+// joined reports whether a client has sent its presence to a room, or may yet resume.
+func (f *Feature) joined(c *router.Ctx, request string) (rpc.Flag, error) {
+	room, name, _ := strings.Cut(request, "/")
 	_, in := f.r.PresenceStore().Row(c.User(), name)
 	if at := c.SessionByResource(name); at != nil {
 		in = false
 		at.Attrs(router.DirectedAttr+room+"/", func(string, string) { in = true })
 	}
-	if in {
-		reply([]byte{1}, nil)
-		return
-	}
-	reply(nil, nil)
+	return rpc.Flag(in), nil
 }
 
 // markLeft records in a client's session that it has left the room of c's actor. The session is what verifyOccupant
 // relies on: this actor's record can be out of date after its node has failed.
 func (f *Feature) markLeft(c *router.Ctx, client jid.JID) {
-	c.Call(client, askLeft, []byte(c.User().String()+"/"+client.Resource), func(*router.Ctx, []byte, error) {}) // on failure this actor's record remains
+	c.Call(client, askLeft, c.User().String()+"/"+client.Resource, func(*router.Ctx, rpc.None, error) {}) // on failure this actor's record remains
 }
 
-func (f *Feature) left(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	if j, err := jid.Parse(string(body)); err == nil {
+func (f *Feature) left(c *router.Ctx, request string) (rpc.None, error) {
+	if j, err := jid.Parse(request); err == nil {
 		if at := c.SessionByResource(j.Resource); at != nil {
 			f.presence.LeftRoom(c, at, j.Bare())
 		}
 	}
-	reply(nil, nil)
+	return rpc.None{}, nil
 }
 
 // selfPing is the request with which a room confirms that a client is an occupant.

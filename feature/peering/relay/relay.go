@@ -18,6 +18,7 @@ import (
 	"muster/feature/peering"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -98,9 +99,12 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		Name:      func(j jid.JID) string { peer, _ := f.route(j); return peer.Name },
 		Items:     f.roomItems,
 	}
-	reg.OldOnCall(askJoined, f.joined)
-	reg.OldOnCall(askLeft, f.left)
-	reg.OldOnCallNode(askResync, func(peer []byte) []byte { f.scheduleResync(string(peer)); return nil })
+	reg.OnCall(askJoined, router.Immediately(f.joined))
+	reg.OnCall(askLeft, router.Immediately(f.left))
+	reg.OnCallNode(askResync, func(peerID string) rpc.None {
+		f.scheduleResync(peerID)
+		return rpc.None{}
+	})
 	reg.OnRehome(f.rehomed)
 	reg.OnStop(f.stopped)
 	f.mesh.HandleStream(protocol, f.serve)

@@ -8,6 +8,7 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/presencestore"
 	"muster/router/stanza"
@@ -17,7 +18,7 @@ import (
 // clusters probe the other's users again for everybody who is online. Clients see only what differs.
 
 const (
-	askResync = "relay.resync" // to a node: resynchronize with the peer in the body
+	askResync rpc.Node[string, rpc.None] = "relay.resync" // resynchronize with the peer that has an ID
 
 	resyncDelay   = time.Second // for a failover to settle, and for triggers to coalesce
 	resyncBacklog = 2000        // unacknowledged stanzas of a link at which probing pauses
@@ -72,7 +73,7 @@ func (f *Feature) resyncBoth(l *link) {
 func (f *Feature) resyncCluster(peerID string) {
 	ctx, cancel := context.WithTimeout(f.ctx, askTimeout)
 	defer cancel()
-	f.r.OldCallNodes(ctx, askResync, []byte(peerID)) // a node that does not answer is about to fail, which is a trigger too
+	f.r.CallNodes(ctx, askResync, peerID) // a node that does not answer is about to fail, which is a trigger too
 }
 
 // rehomed runs on every node after one has failed or started.

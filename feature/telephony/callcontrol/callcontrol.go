@@ -12,6 +12,7 @@ package callcontrol
 
 import (
 	"slices"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -79,10 +80,10 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
 	f.router.Soft().OnChange(f.rowChanged)
-	reg.OldOnCall(askAdmit, f.answerAdmit)
-	reg.OldOnCallNode(askCommand, f.answerCommand)
-	reg.OldOnCallNode(askReply, f.replies.receive)
-	reg.OldOnCallNode(askStatus, f.answerStatus)
+	reg.OnCall(askAdmit, router.Immediately(f.answerAdmit))
+	reg.OnCallNode(askCommand, f.answerCommand)
+	reg.OnCallNode(askReply, f.replies.receive)
+	reg.OnCallNode(askStatus, f.answerStatus)
 	reg.OnRevoke(f.revoked)
 	reg.Parts.Terminated = f.endSessions
 	reg.Watch(config.SettingTable, func(c fsm.Change) {
@@ -95,7 +96,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 			if !f.active.Load() {
 				return
 			}
-			if u, err := jid.Parse(fsm.SplitKey(c.Key)[0]); err == nil {
+			name, _, _ := strings.Cut(string(c.Key), "\x00") // each of these keys starts with a user
+			if u, err := jid.Parse(name); err == nil {
 				f.review(u)
 			}
 			if t == phones.Lines || t == cucm.LineTable {

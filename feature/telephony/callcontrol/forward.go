@@ -2,20 +2,20 @@ package callcontrol
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"sync"
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/internal/sip/csta"
 )
 
 // A command for a call of another node is sent there. Handlers of node RPCs must not block, so the result returns by an
 // RPC of its own.
 const (
-	askCommand = "callcontrol.command"
-	askReply   = "callcontrol.reply"
+	askCommand rpc.Node[forwarded, rpc.None] = "callcontrol.command"
+	askReply   rpc.Node[reply, rpc.None]     = "callcontrol.reply"
 
 	commandTimeout = 20 * time.Second // below the 32 seconds after which a SIP client gives up
 )
@@ -36,14 +36,11 @@ type reply struct {
 // replies are the forwarded commands that wait for their result.
 type replies struct{ waiting sync.Map } // ID → chan reply
 
-func (r *replies) receive(body []byte) []byte {
-	var result reply
-	if json.Unmarshal(body, &result) == nil {
-		if ch, ok := r.waiting.LoadAndDelete(result.ID); ok {
-			ch.(chan reply) <- result
-		}
+func (r *replies) receive(result reply) rpc.None {
+	if ch, ok := r.waiting.LoadAndDelete(result.ID); ok {
+		ch.(chan reply) <- result
 	}
-	return nil
+	return rpc.None{}
 }
 
 // runAt runs a command on a node. It is never retried: a repeated MakeCall would place a second call.
@@ -56,8 +53,7 @@ func (f *Feature) runAt(ctx context.Context, node uint32, c csta.Command) error 
 	id, result := newID(), make(chan reply, 1)
 	f.replies.waiting.Store(id, result)
 	defer f.replies.waiting.Delete(id)
-	body, _ := json.Marshal(forwarded{id, f.router.Node(), c}) // strings and numbers
-	if _, err := f.router.OldCallNode(ctx, node, askCommand, body); err != nil {
+	if _, err := f.router.CallNode(ctx, node, askCommand, forwarded{id, f.router.Node(), c}); err != nil {
 		return err
 	}
 	select {
@@ -71,11 +67,7 @@ func (f *Feature) runAt(ctx context.Context, node uint32, c csta.Command) error 
 	}
 }
 
-func (f *Feature) answerCommand(body []byte) []byte {
-	var in forwarded
-	if json.Unmarshal(body, &in) != nil {
-		return nil
-	}
+func (f *Feature) answerCommand(in forwarded) rpc.None {
 	go func() {
 		ctx, cancel := context.WithTimeout(context.Background(), commandTimeout)
 		defer cancel()
@@ -86,8 +78,7 @@ func (f *Feature) answerCommand(body []byte) []byte {
 				out.Reason = e.Reason
 			}
 		}
-		body, _ := json.Marshal(out)                              // strings and numbers
-		_, _ = f.router.OldCallNode(ctx, in.From, askReply, body) // the sender times out
+		_, _ = f.router.CallNode(ctx, in.From, askReply, out) // the sender times out
 	}()
-	return nil
+	return rpc.None{}
 }

@@ -3,7 +3,6 @@ package callcontrol
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -14,6 +13,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/internal/sip/csta"
 	"muster/router/presencestore"
 )
@@ -200,8 +200,8 @@ type NodeStatus struct {
 }
 
 const (
-	askStatus     = "callcontrol.status"
-	statusTimeout = 3 * time.Second
+	askStatus     rpc.Node[rpc.None, NodeStatus] = "callcontrol.status"
+	statusTimeout                                = 3 * time.Second
 )
 
 func (f *Feature) localStatus() (out NodeStatus) {
@@ -223,13 +223,12 @@ func (f *Feature) localStatus() (out NodeStatus) {
 	return out
 }
 
-func (f *Feature) answerStatus([]byte) []byte {
+func (f *Feature) answerStatus(rpc.None) NodeStatus {
 	status := f.localStatus()
 	if f.backend != nil {
 		status.Problem = strings.Join(f.backend.Problems(), "; ")
 	}
-	body, _ := json.Marshal(status) // text and numbers
-	return body
+	return status
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
@@ -243,9 +242,8 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	for id, answer := range f.router.OldCallNodes(ctx, askStatus, nil) {
-		var one NodeStatus
-		if n, ok := cluster.NodeByID(f.router.State(), id); ok && json.Unmarshal(answer, &one) == nil {
+	for id, one := range f.router.CallNodes(ctx, askStatus, rpc.None{}) {
+		if n, ok := cluster.NodeByID(f.router.State(), id); ok {
 			one.Node = n.Name
 			out.Nodes = append(out.Nodes, one)
 		}

@@ -10,6 +10,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/internal/sip/csta"
 	"muster/router"
 )
@@ -56,15 +57,14 @@ func (f *Feature) permitted(number string) bool {
 }
 
 // askAdmit counts an attempt at the user's home node, so that the limit holds across nodes.
-const askAdmit = "callcontrol.admit"
+const askAdmit rpc.Actor[rpc.None, rpc.None] = "callcontrol.admit"
 
-func (f *Feature) answerAdmit(c *router.Ctx, _ []byte, reply func([]byte, error)) {
+func (f *Feature) answerAdmit(c *router.Ctx, none rpc.None) (rpc.None, error) {
 	if f.attempts.Allow(c.User(), f.router.Live().Int(setRate), time.Now()) {
-		reply(nil, nil)
-		return
+		return none, nil
 	}
 	f.limited.Store(&limitHit{c.User(), time.Now()})
-	reply(nil, fault.New(fault.Overloaded, "callcontrol", c.User().String(), "too many calls within an hour (callcontrol.calls_per_hour); try again later"))
+	return none, fault.New(fault.Overloaded, "callcontrol", c.User().String(), "too many calls within an hour (callcontrol.calls_per_hour); try again later")
 }
 
 // admit applies the rate limit and the number patterns to a destination, audits the decision, and returns the number to
@@ -75,7 +75,7 @@ func (f *Feature) admit(ctx context.Context, service csta.Service, u jid.JID, li
 	if err != nil {
 		return "", csta.Error(fault.BadRequest, csta.InvalidDestination, err.Error())
 	}
-	_, err = f.router.OldCall(ctx, u, askAdmit, nil)
+	_, err = f.router.Call(ctx, u, askAdmit, rpc.None{})
 	if err != nil {
 		if fault.Is(err, fault.Overloaded) {
 			f.refused.Add(1)

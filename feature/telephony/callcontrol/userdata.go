@@ -18,11 +18,11 @@ type lineData struct{ LineSettings map[string]state.Settings }
 
 func getLineData(r fsm.Reader, who jid.JID, _ userdata.MapJID) (lineData, bool) {
 	all := map[string]state.Settings{}
-	for _, t := range []fsm.AnyTable{state.Forwarding, state.DoNotDisturb} {
-		for _, key := range fsm.Keys(r, t, fsm.Prefix(who.String())) {
-			line := fsm.SplitKey(key)[1]
-			all[line] = state.Of(r, who, line)
-		}
+	for key := range state.Forwarding.Keys(r, who.String()) {
+		all[key.Line] = state.Of(r, who, key.Line)
+	}
+	for key := range state.DoNotDisturb.Keys(r, who.String()) {
+		all[key.Line] = state.Of(r, who, key.Line)
 	}
 	return lineData{all}, len(all) > 0
 }

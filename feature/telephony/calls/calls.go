@@ -68,8 +68,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Pipeline.Rewrite.Add(f.keepForAccount)
 	reg.Pipeline.Sent.Add(f.messageSent)
 	reg.OnUnbind(f.sessionEnded)
-	reg.OldOnCall(rpcAttached, answerAttached)
-	reg.OldOnCall(rpcDeliver, deliverHangup)
+	reg.OnCall(rpcAttached, router.Immediately(answerAttached))
+	reg.OnCall(rpcDeliver, router.Immediately(deliverHangup))
 	reg.Schedule((&supervisor{Feature: f}).job())
 	return nil
 }

@@ -5,11 +5,12 @@ import (
 
 	"muster/feature/messaging/jingle"
 	"muster/feature/telephony/calls/state"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
 
-const rpcDeliver = "calls.deliver"
+const rpcDeliver rpc.Actor[stanza.Binary, rpc.None] = "calls.deliver"
 
 // hangUp notifies one party, in the other's name, of a call that the server has ended. It does not reveal a block.
 func (f *Feature) hangUp(ctx context.Context, call *state.Call, from, to *state.Party) {
@@ -29,18 +30,17 @@ func (f *Feature) hangUp(ctx context.Context, call *state.Call, from, to *state.
 	}
 	if !f.r.IsLocal(recipient) {
 		f.r.RoutePacket(p)
-	} else if _, err := f.r.OldCall(ctx, recipient.Bare(), rpcDeliver, stanza.AppendBinary(nil, p)); err != nil && f.r.IsUser(recipient.Bare()) {
+	} else if _, err := f.r.Call(ctx, recipient.Bare(), rpcDeliver, stanza.Binary{Packet: p}); err != nil && f.r.IsUser(recipient.Bare()) {
 		f.r.Logger().Warn("call_hangup_failed", "user", recipient, "error", err)
 	}
 }
 
 // deliverHangup bypasses the filters, which would stop a stanza from the party that was just blocked.
-func deliverHangup(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	p, err := stanza.DecodeBinary(body)
+func deliverHangup(c *router.Ctx, p stanza.Binary) (rpc.None, error) {
 	for _, at := range c.Sessions() {
-		if err == nil && (at.JID == p.To || p.Kind == stanza.KindMessage && at.Available()) {
-			c.DeliverUnfiltered(at, p)
+		if at.JID == p.To || p.Kind == stanza.KindMessage && at.Available() {
+			c.DeliverUnfiltered(at, p.Packet)
 		}
 	}
-	reply(nil, err)
+	return rpc.None{}, nil
 }

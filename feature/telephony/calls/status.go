@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"muster/feature/telephony/calls/state"
-	"muster/fsm"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
 )
@@ -34,7 +33,7 @@ func (f *Feature) status() *CallStatus {
 		return s
 	}
 	s.Ringing, s.Established = state.CountOpen(f.r.Messages())
-	s.Unrecorded = len(fsm.Keys(f.r.Messages(), state.Ended, nil))
+	s.Unrecorded = state.Ended.Range(f.r.Messages()).Count()
 	return s
 }
 

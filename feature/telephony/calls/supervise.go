@@ -2,7 +2,6 @@ package calls
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"slices"
 	"sync"
@@ -18,8 +17,10 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/signaling"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/log"
 	"muster/router"
+	"muster/router/wire"
 )
 
 const (
@@ -35,7 +36,7 @@ const (
 	maxParallel   = 64                     // RPCs
 	maxBatch      = 32                     // entries in one proposal
 
-	rpcAttached = "calls.attached"
+	rpcAttached rpc.Actor[sessionQuery, rpc.Flag] = "calls.attached"
 )
 
 // Why the server ended a call. The values are stored and appear in the compliance record.
@@ -79,7 +80,7 @@ func (s *supervisor) job() router.Job {
 }
 
 func (s *supervisor) step(ctx context.Context) (more bool, err error) {
-	all := state.All(s.r.Messages(), state.Calls)
+	all := slices.Collect(state.Calls.Values(s.r.Messages()))
 	s.idle = len(all) == 0
 	if isolated, _ := s.r.Isolated(); isolated {
 		s.absent = nil
@@ -147,7 +148,7 @@ func (s *supervisor) findAbsent(ctx context.Context, all []*state.Call) {
 					continue
 				}
 				run(func(ctx context.Context) {
-					if found, _ := s.r.OldCall(ctx, u.Bare(), rpcAttached, append(binary.BigEndian.AppendUint64(nil, p.Session), u.Resource...)); len(found) > 0 {
+					if found, _ := s.r.Call(ctx, u.Bare(), rpcAttached, sessionQuery{p.Session, u.Resource}); found {
 						return
 					}
 					since, known := s.absent[deviceOf(p)]
@@ -164,15 +165,24 @@ func (s *supervisor) findAbsent(ctx context.Context, all []*state.Call) {
 	s.absent = absent
 }
 
-// answerAttached takes a session ID, or 0 for any, and a resource. The reply is empty if there is no such session.
-func answerAttached(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	var found []byte
-	if len(body) >= 8 {
-		if id, at := binary.BigEndian.Uint64(body), c.SessionByResource(string(body[8:])); at != nil && (id == 0 || id == at.ID) {
-			found = []byte{1}
-		}
-	}
-	reply(found, nil)
+// sessionQuery asks whether a user has a session.
+type sessionQuery struct {
+	id       uint64 // 0: any
+	resource string
+}
+
+func (q *sessionQuery) EncodeRPC() []byte { return append(wire.AppendUint64(nil, q.id), q.resource...) }
+
+func (q *sessionQuery) DecodeRPC(body []byte) error {
+	in := wire.Reader{B: body}
+	q.id = in.Uint64()
+	q.resource = string(in.B)
+	return nil
+}
+
+func answerAttached(c *router.Ctx, q sessionQuery) (rpc.Flag, error) {
+	at := c.SessionByResource(q.resource)
+	return at != nil && (q.id == 0 || q.id == at.ID), nil
 }
 
 // verdict returns the event that ends an open call, or nil if it may go on.
@@ -236,7 +246,7 @@ func (s *supervisor) setPresence(ctx context.Context, all []*state.Call) {
 
 // finishEnded empties the queue of ended calls. If it is interrupted, a hangup may be repeated, but not a record.
 func (s *supervisor) finishEnded(ctx context.Context) error {
-	for batch := range slices.Chunk(state.All(s.r.Messages(), state.Ended), maxBatch) {
+	for batch := range slices.Chunk(slices.Collect(state.Ended.Values(s.r.Messages())), maxBatch) {
 		var records, done []*log.Entry
 		s.parallel(ctx, func(run func(func(context.Context))) {
 			for _, call := range batch {

@@ -25,6 +25,7 @@ import (
 	"muster/internal/model/cucm"
 	"muster/internal/operation"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
@@ -144,10 +145,10 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
-	reg.OldOnCallNode(askProgress, f.tellProgress)
+	reg.OnCallNode(askProgress, func(rpc.None) progressList { return f.all() })
 	f.watchDND(reg)
-	reg.OldOnCallNode(askReused, f.pendingClaims)
-	reg.OldOnCallNode(askWake, func(body []byte) []byte { return f.wakeUp(len(body) > 0) })
+	reg.OnCallNode(askReused, f.pendingClaims)
+	reg.OnCallNode(askWake, f.wakeUp)
 	if f.cm = router.Part[CallManager](reg.Env()); f.cm != nil {
 		reg.Schedule(router.Job{Name: "sync", Where: jobs.ControlLeader, Run: f.run, OwnAlarm: true})
 		reg.Schedule(router.Job{Name: "sync-groups", Where: jobs.ControlLeader, Every: configEvery, Delayed: true, Step: f.retireUserGroups})

@@ -2,7 +2,6 @@ package cucm
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"maps"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/internal/security/certs"
 	"muster/log"
 	"muster/router/secret"
@@ -126,10 +126,9 @@ func (f *Feature) worker(ctx context.Context) (all []progress, node uint32) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for id, answer := range f.r.OldCallNodes(ctx, askProgress, nil) {
-		var other progress
-		if json.Unmarshal(answer, &other) == nil && other.Working {
-			return append([]progress{other}, other.Others...), id
+	for id, other := range f.r.CallNodes(ctx, askProgress, rpc.None{}) {
+		if len(other) > 0 {
+			return other, id
 		}
 	}
 	return nil, 0
@@ -266,17 +265,13 @@ type Done struct {
 
 // wakeWorker has the node that synchronises do so at once; false if there is none.
 func (f *Feature) wakeWorker(ctx context.Context, everything bool) bool {
-	var body []byte
-	if everything {
-		body = []byte{1}
-	}
-	if len(f.wakeUp(everything)) > 0 {
+	if f.wakeUp(rpc.Flag(everything)) {
 		return true
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.r.OldCallNodes(ctx, askWake, body) {
-		if len(answer) > 0 {
+	for _, woken := range f.r.CallNodes(ctx, askWake, rpc.Flag(everything)) {
+		if woken {
 			return true
 		}
 	}

@@ -1,19 +1,19 @@
 package cucm
 
 import (
-	"encoding/json"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
 	"muster/internal/fault"
+	"muster/internal/rpc"
 )
 
 // Questions to nodes.
 const (
-	askProgress = "sync.progress"
-	askWake     = "sync.wake"
+	askProgress rpc.Node[rpc.None, progressList] = "sync.progress"
+	askWake     rpc.Node[rpc.Flag, rpc.Flag]     = "sync.wake"
 )
 
 // progress is what the node that synchronises knows besides the replicated state; the others have the zero value.
@@ -116,35 +116,44 @@ func (f *Feature) all() []progress {
 	return out
 }
 
-func (f *Feature) tellProgress([]byte) []byte {
-	all := f.all()
-	if len(all) == 0 {
+// progressList is sent as its first element, with the rest in Others.
+type progressList []progress
+
+func (l *progressList) EncodeRPC() []byte {
+	if len(*l) == 0 {
 		return []byte("{}")
 	}
-	first := all[0]
-	first.Others = all[1:]
-	b, _ := json.Marshal(first) // texts, numbers and times
-	return b
+	first := (*l)[0]
+	first.Others = (*l)[1:]
+	return rpc.Encode(first)
 }
 
-// wakeUp has this node synchronise at once, if it is the one that does. It answers with a byte if so.
-func (f *Feature) wakeUp(everything bool) []byte {
+func (l *progressList) DecodeRPC(body []byte) error {
+	first, err := rpc.Decode[progress](body)
+	if first.Working {
+		*l = append(progressList{first}, first.Others...)
+	}
+	return err
+}
+
+// wakeUp has this node synchronise at once, if it is the one that does, and reports whether it is.
+func (f *Feature) wakeUp(everything rpc.Flag) rpc.Flag {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if len(f.running) == 0 {
-		return nil
+		return false
 	}
 	for _, one := range f.running { // order: each by itself
 		if everything { // an administrator asked, so rejected credentials get one more attempt
 			f.cm.Resume(one.name)
 		}
 		one.mu.Lock()
-		one.everything = one.everything || everything
+		one.everything = one.everything || bool(everything)
 		one.mu.Unlock()
 		select {
 		case one.wake <- struct{}{}:
 		default: // somebody else has asked already
 		}
 	}
-	return []byte{1}
+	return true
 }

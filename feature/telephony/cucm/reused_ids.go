@@ -2,7 +2,6 @@ package cucm
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 
@@ -12,14 +11,15 @@ import (
 	"muster/internal/format/plural"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/log"
 )
 
 // An account belongs to the CUCM user whose UUID is recorded for it. Another UUID with the same user ID may be
 // a different person, so it gets no account until an administrator decides.
 
-// askReused asks the synchronizing node for pending claims: for the JID in the body, or for any.
-const askReused = "sync.reused"
+// askReused asks the synchronizing node for pending claims: for a JID, or for any if it is "". Other nodes respond with nil.
+const askReused rpc.Node[string, *[]claim] = "sync.reused"
 
 // claim is a CUCM user whose JID is that of another CUCM user's account.
 type claim struct{ Address, UUID, Source string }
@@ -45,24 +45,24 @@ func (pl *plan) holdReused(known map[string]state.Person) {
 }
 
 // pendingClaims answers askReused with up to forgetStep claims that are still undecided.
-func (f *Feature) pendingClaims(address []byte) []byte {
+func (f *Feature) pendingClaims(address string) *[]claim {
 	all := f.claims.Load()
 	if all == nil || len(f.all()) == 0 {
 		return nil
 	}
 	pending := []claim{}
 	for _, c := range *all {
-		if len(address) > 0 && c.Address != string(address) {
+		if address != "" && c.Address != address {
 			continue
 		}
 		if _, open := f.undecided(c); open {
-			if pending = append(pending, c); len(pending) == forgetStep {
+			pending = append(pending, c)
+			if len(pending) == forgetStep {
 				break
 			}
 		}
 	}
-	answer, _ := json.Marshal(pending) // strings only
-	return answer
+	return &pending
 }
 
 // undecided returns the recorded owner of the claimed account, and whether that is still another CUCM user.
@@ -80,12 +80,12 @@ func (f *Feature) anyDecided() bool {
 	})
 }
 
-func (f *Feature) fetchClaims(ctx context.Context, address string) (claims []claim, err error) {
+func (f *Feature) fetchClaims(ctx context.Context, address string) ([]claim, error) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.r.OldCallNodes(ctx, askReused, []byte(address)) { // order: one node answers
-		if json.Unmarshal(answer, &claims) == nil {
-			return claims, nil
+	for _, claims := range f.r.CallNodes(ctx, askReused, address) { // order: one node answers
+		if claims != nil {
+			return *claims, nil
 		}
 	}
 	return nil, fault.New(fault.Unavailable, "sync.resolve", address, "no node has read the CUCM users yet; see muster status cucm")

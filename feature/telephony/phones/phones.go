@@ -46,7 +46,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
-	reg.OldOnCallNode(askPeers, f.localPeers)
+	reg.OnCallNode(askPeers, f.localPeers)
 	for _, t := range []fsm.AnyTable{state.Lines, callmanager.LineTable, config.SettingTable} {
 		reg.Watch(t, func(c fsm.Change) {
 			if t == config.SettingTable && !dialplan.RulesChanged(c) {

@@ -3,18 +3,18 @@ package phones
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 )
 
 const (
-	askPeers     = "phones.peers"
-	askPeersTime = 3 * time.Second
+	askPeers     rpc.Node[rpc.None, []Peer] = "phones.peers"
+	askPeersTime                            = 3 * time.Second
 )
 
 // trunks is the SIP edge's view of trunks and presence gateways.
@@ -44,7 +44,7 @@ type Peer struct {
 	Time    *time.Time `json:"time,omitempty"` // of a trunk's last request, or since when a gateway is down
 }
 
-func (f *Feature) localPeers([]byte) []byte {
+func (f *Feature) localPeers(rpc.None) []Peer {
 	all := []Peer{}
 	me, _ := cluster.NodeByID(f.router.State(), f.router.Node())
 	if f.trunks.status != nil {
@@ -56,19 +56,15 @@ func (f *Feature) localPeers([]byte) []byte {
 			all = append(all, p)
 		})
 	}
-	out, _ := json.Marshal(all) // strings and times
-	return out
+	return all
 }
 
 func (f *Feature) peers(ctx context.Context, _ *operation.None) (*Peers, error) {
 	ctx, cancel := context.WithTimeout(ctx, askPeersTime)
 	defer cancel()
 	out := &Peers{Peers: []Peer{}}
-	for _, answer := range f.router.OldCallNodes(ctx, askPeers, nil) { // order: sorted below
-		var part []Peer
-		if json.Unmarshal(answer, &part) == nil {
-			out.Peers = append(out.Peers, part...)
-		}
+	for _, part := range f.router.CallNodes(ctx, askPeers, rpc.None{}) { // order: sorted below
+		out.Peers = append(out.Peers, part...)
 	}
 	slices.SortFunc(out.Peers, func(a, b Peer) int {
 		return cmp.Or(cmp.Compare(b.Kind, a.Kind), cmp.Compare(a.Address, b.Address), cmp.Compare(a.Node, b.Node))

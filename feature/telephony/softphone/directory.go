@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/internal/model/softphone"
+	"muster/internal/rpc"
 	"muster/router/presencestore"
 )
 
@@ -19,7 +20,7 @@ const (
 	rowPrefix  = "softphone/"
 	rowSession = 1
 
-	rpcAbort = "softphone.abort"
+	rpcAbort rpc.Node[[]byte, rpc.Flag] = "softphone.abort" // only the gateway reads the dialog
 
 	usedMemory = 10 * time.Second // for the last stanzas of ended calls
 )
@@ -126,17 +127,15 @@ func (f *Feature) endInherited(r record) {
 	}
 	for _, node := range f.candidates(f.r.Node()) {
 		ctx, cancel := context.WithTimeout(f.running, rpcTimeout)
-		taken, _ := f.r.OldCallNode(ctx, node, rpcAbort, r.Dialog)
-		if cancel(); len(taken) > 0 {
+		taken, _ := f.r.CallNode(ctx, node, rpcAbort, r.Dialog)
+		cancel()
+		if taken {
 			return
 		}
 	}
 }
 
-// serveAbort responds with nothing if this node cannot send SIP requests.
-func (f *Feature) serveAbort(dialog []byte) []byte {
-	if f.gateway == nil || !f.gateway.Abort(dialog) {
-		return nil
-	}
-	return []byte{1}
+// serveAbort responds with false if this node cannot send SIP requests.
+func (f *Feature) serveAbort(dialog []byte) rpc.Flag {
+	return rpc.Flag(f.gateway != nil && f.gateway.Abort(dialog))
 }

@@ -2,7 +2,6 @@ package softphone
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"strconv"
 	"strings"
@@ -14,15 +13,16 @@ import (
 	"muster/internal/fault"
 	"muster/internal/model/signaling"
 	"muster/internal/model/softphone"
+	"muster/internal/rpc"
 	"muster/router/stanza"
 )
 
 // The stanzas of clients arrive at the node of the number's actor, which passes them to the node of their call.
 
 const (
-	rpcStart   = "softphone.start"
-	rpcStanza  = "softphone.stanza"
-	rpcTimeout = 2 * time.Second
+	rpcStart   rpc.Node[proposal, outcome]       = "softphone.start"
+	rpcStanza  rpc.Node[stanza.Binary, rpc.None] = "softphone.stanza"
+	rpcTimeout                                   = 2 * time.Second
 )
 
 // bounce returns the fault with which the queue sends an error to a stanza's sender, and does not retry.
@@ -71,7 +71,7 @@ func (f *Feature) forward(p *stanza.Packet, r softphone.Request) error {
 	if known {
 		ctx, cancel := context.WithTimeout(f.running, rpcTimeout)
 		defer cancel()
-		if _, err := f.r.OldCallNode(ctx, node, rpcStanza, stanza.AppendBinary(nil, p)); err == nil {
+		if _, err := f.r.CallNode(ctx, node, rpcStanza, stanza.Binary{Packet: p}); err == nil {
 			return nil
 		}
 		refusal = stanza.NewError(stanza.RecipientUnavailable, "the node of the call does not respond")
@@ -82,12 +82,8 @@ func (f *Feature) forward(p *stanza.Packet, r softphone.Request) error {
 	return nil
 }
 
-func (f *Feature) serveStanza(body []byte) []byte {
-	p, err := stanza.DecodeBinary(body)
-	if err != nil {
-		return nil
-	}
-	r, _ := readRequest(p)
+func (f *Feature) serveStanza(p stanza.Binary) rpc.None {
+	r, _ := readRequest(p.Packet)
 	r.Reply = func(refusal *softphone.Reason) {
 		switch {
 		case p.Kind != stanza.KindIQ || !p.IsRequest():
@@ -102,7 +98,7 @@ func (f *Feature) serveStanza(body []byte) []byte {
 	} else {
 		f.gateway.Receive(r)
 	}
-	return nil
+	return rpc.None{}
 }
 
 // proposal is the body of rpcStart.
@@ -124,12 +120,11 @@ func (f *Feature) start(r softphone.Request) {
 	if refusal == nil {
 		refusal = &softphone.Unavailable
 		home, _ := f.r.HomeOf(r.User)
-		body, _ := json.Marshal(proposal{c, r.Renegotiates}) // plain values
 		for _, node := range f.candidates(home.Node) {
 			ctx, cancel := context.WithTimeout(f.running, rpcTimeout)
-			response, _ := f.r.OldCallNode(ctx, node, rpcStart, body)
+			out, _ := f.r.CallNode(ctx, node, rpcStart, proposal{c, r.Renegotiates})
 			cancel()
-			if out := (outcome{}); json.Unmarshal(response, &out) == nil && out.Ready {
+			if out.Ready {
 				refusal = out.Refusal
 				break
 			}
@@ -153,16 +148,13 @@ func (f *Feature) candidates(first uint32) (all []uint32) {
 	return slices.Concat(all[i:], all[:i])
 }
 
-func (f *Feature) serveStart(body []byte) []byte {
-	var in proposal
-	out := outcome{Ready: f.gateway != nil && f.gateway.Ready() && json.Unmarshal(body, &in) == nil}
-	if out.Ready {
-		in.Node = f.r.Node()
-		in.Peer = softphone.Dialed(in.Number)
-		out.Refusal = f.gateway.Start(in.Call, in.Renegotiates)
+func (f *Feature) serveStart(in proposal) outcome {
+	if f.gateway == nil || !f.gateway.Ready() {
+		return outcome{}
 	}
-	response, _ := json.Marshal(out) // plain values
-	return response
+	in.Node = f.r.Node()
+	in.Peer = softphone.Dialed(in.Number)
+	return outcome{Ready: true, Refusal: f.gateway.Start(in.Call, in.Renegotiates)}
 }
 
 var actions = map[signaling.Action]softphone.Action{

@@ -3,7 +3,6 @@ package softphone
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"slices"
 	"strings"
 	"time"
@@ -16,6 +15,7 @@ import (
 	"muster/internal/model/softphone"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 )
 
 var (
@@ -43,17 +43,15 @@ type GatewayStatus struct {
 }
 
 const (
-	rpcStatus     = "softphone.status"
-	statusTimeout = 3 * time.Second
+	rpcStatus     rpc.Node[rpc.None, softphone.NodeStatus] = "softphone.status"
+	statusTimeout                                          = 3 * time.Second
 )
 
-func (f *Feature) serveStatus([]byte) []byte {
-	var status softphone.NodeStatus
-	if f.gateway != nil {
-		status = f.gateway.Status()
+func (f *Feature) serveStatus(rpc.None) softphone.NodeStatus {
+	if f.gateway == nil {
+		return softphone.NodeStatus{}
 	}
-	body, _ := json.Marshal(status) // plain values
-	return body
+	return f.gateway.Status()
 }
 
 func (f *Feature) status(ctx context.Context, _ *struct{}) (*GatewayStatus, error) {
@@ -61,18 +59,20 @@ func (f *Feature) status(ctx context.Context, _ *struct{}) (*GatewayStatus, erro
 	if !f.SoftphoneEnabled() {
 		return out, nil
 	}
-	if out.Text = textOn.Text(); f.r.Live().Bool(setRouteEmergency) {
+	out.Text = textOn.Text()
+	if f.r.Live().Bool(setRouteEmergency) {
 		out.Text = textOnRouted.Text()
 	}
 	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
 	defer cancel()
-	responses := f.r.OldCallNodes(ctx, rpcStatus, nil)
+	responses := f.r.CallNodes(ctx, rpcStatus, rpc.None{})
 	for _, n := range cluster.Nodes(f.r.State()) {
-		var one softphone.NodeStatus
-		if json.Unmarshal(responses[n.ID], &one) != nil {
+		one, responded := responses[n.ID]
+		if !responded {
 			one.Problem = "the node does not respond"
 		}
-		if one.Node = n.Name; !n.Witness {
+		one.Node = n.Name
+		if !n.Witness {
 			out.Nodes = append(out.Nodes, one)
 		}
 	}

@@ -79,10 +79,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r.Soft().OnChange(f.rowChanged)
 	reg.OnRehome(f.findInherited)
 	reg.OnRehome(f.commitInherited)
-	reg.OldOnCallNode(rpcStart, f.serveStart)
-	reg.OldOnCallNode(rpcStanza, f.serveStanza)
-	reg.OldOnCallNode(rpcAbort, f.serveAbort)
-	reg.OldOnCallNode(rpcStatus, f.serveStatus)
+	reg.OnCallNode(rpcStart, f.serveStart)
+	reg.OnCallNode(rpcStanza, f.serveStanza)
+	reg.OnCallNode(rpcAbort, f.serveAbort)
+	reg.OnCallNode(rpcStatus, f.serveStatus)
 	return nil
 }
 

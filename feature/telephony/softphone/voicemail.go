@@ -4,10 +4,10 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"slices"
 	"strconv"
 
 	private "muster/feature/clients/private/state"
-	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
@@ -37,8 +37,8 @@ func (f *Feature) Mailboxes() map[string]bool {
 	}
 
 	lines := map[string]bool{}
-	for _, key := range fsm.Keys(f.r.State(), user.Table, nil) {
-		u, _ := jid.Parse(string(key)) // the zero JID has no line
+	for _, name := range slices.Collect(user.Table.Keys(f.r.State())) {
+		u, _ := jid.Parse(name) // the zero JID has no line
 		if home, ok := f.r.HomeOf(u); !ok || home.Node != f.r.Node() {
 			continue
 		}

@@ -28,20 +28,14 @@ type (
 func ContactsEntry(c *ContactChanges) *log.Entry { return log.New(log.JabberContacts, c) }
 
 // Contacts returns a user's non-presence contacts in order of ID.
-func Contacts(r fsm.Reader, name string) (all []*Contact) {
-	for _, c := range fsm.Rows[Contact](r, contacts, fsm.Prefix(name)) {
-		all = append(all, c)
-	}
-	return all
-}
+func Contacts(r fsm.Reader, name string) []*Contact { return slices.Collect(contacts.Values(r, name)) }
 
 // GetContact returns one of them; nil if there is none with that ID.
 func GetContact(r fsm.Reader, name, id string) *Contact {
-	c := &Contact{}
-	if !fsm.Load(r, contacts, fsm.Key(name, id), c) {
-		return nil
+	if c, ok := contacts.Get(r, itemKey{name, id}); ok {
+		return c
 	}
-	return c
+	return nil
 }
 
 func changeContacts(tx *fsm.Tx, body *ContactChanges) error {
@@ -54,24 +48,23 @@ func changeContacts(tx *fsm.Tx, body *ContactChanges) error {
 		existing = append(existing, c.Id)
 	}
 	for _, id := range existing {
-		if _, ok := tx.Get(contacts, fsm.Key(body.User, id)); !ok {
+		if !contacts.Has(tx, itemKey{body.User, id}) {
 			return refuse(fault.NotFound, "there is no non-presence contact with this ID")
 		}
 	}
 	for _, id := range body.Delete {
-		tx.Delete(contacts, fsm.Key(body.User, id))
+		contacts.Delete(tx, itemKey{body.User, id})
 	}
 	for _, c := range slices.Concat(body.Add, body.Replace) {
-		row := fsm.Encode(c)
 		switch {
 		case c.Id == "" || strings.Contains(c.Id, "\x00"):
 			return refuse(fault.BadRequest, "invalid contact ID")
-		case len(row) > MaxContactSize:
+		case len(fsm.Encode(c)) > MaxContactSize:
 			return refuse(fault.TooLarge, "a non-presence contact is limited to 4 KiB")
 		}
-		tx.Put(contacts, fsm.Key(body.User, c.Id), row)
+		contacts.Put(tx, itemKey{body.User, c.Id}, c)
 	}
-	if len(body.Add) > 0 && len(fsm.Keys(tx, contacts, fsm.Prefix(body.User))) > MaxContacts {
+	if len(body.Add) > 0 && contacts.Range(tx, body.User).Count() > MaxContacts {
 		return refuse(fault.TooLarge, "a user can have at most 1000 non-presence contacts")
 	}
 	return nil

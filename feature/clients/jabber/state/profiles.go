@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 
 	"muster/feature/clients/jabber/state/jabberpb"
 	"muster/fsm"
@@ -41,35 +42,26 @@ func AssignEntry(profile string, users ...string) *log.Entry {
 
 // GetProfile returns a profile; nil if there is none.
 func GetProfile(r fsm.Reader, name string) *Profile {
-	if p := (&Profile{}); fsm.Load(r, profiles, []byte(name), p) {
+	if p, ok := profiles.Get(r, name); ok {
 		return p
 	}
 	return nil
 }
 
 // Profiles returns all profiles in order of name.
-func Profiles(r fsm.Reader) (all []*Profile) {
-	for _, p := range fsm.Rows[Profile](r, profiles, nil) {
-		all = append(all, p)
-	}
-	return all
-}
+func Profiles(r fsm.Reader) []*Profile { return slices.Collect(profiles.Values(r)) }
 
 // Assigned returns the name of the profile assigned to a user; "" if there is none.
-func Assigned(r fsm.Reader, name string) string {
-	profile, _ := r.Get(assignments, []byte(name))
-	return string(profile)
-}
+func Assigned(r fsm.Reader, name string) string { return assignments.Value(r, name) }
 
 // AssignedCounts returns the number of users by profile name.
 func AssignedCounts(r fsm.Reader) map[string]int {
 	counts := map[string]int{}
-	r.Scan(assignments, nil, nil, func(k, v []byte) bool {
-		if !isDeleted(r, string(k)) {
-			counts[string(v)]++
+	for name, profile := range assignments.All(r) {
+		if !isDeleted(r, name) {
+			counts[profile]++
 		}
-		return true
-	})
+	}
 	return counts
 }
 
@@ -84,7 +76,7 @@ func NoProfile(name string) error {
 func setProfile(tx *fsm.Tx, e *log.Entry, body *jabberpb.SetProfile) error {
 	name := body.Profile.GetName()
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "profile.set", name, text) }
-	switch exists := GetProfile(tx, name) != nil; {
+	switch exists := profiles.Has(tx, name); {
 	case name == "" || len(name) > MaxProfileName:
 		return refuse(fault.BadRequest, "a service profile needs a name of at most 100 bytes")
 	case len(e.Body) > MaxProfileSize:
@@ -93,26 +85,26 @@ func setProfile(tx *fsm.Tx, e *log.Entry, body *jabberpb.SetProfile) error {
 		return refuse(fault.Conflict, "the service profile "+name+" already exists; change it with muster profile set")
 	case !body.Create && !exists:
 		return NoProfile(name)
-	case body.Create && len(fsm.Keys(tx, profiles, nil)) >= MaxProfiles:
+	case body.Create && profiles.Range(tx).Count() >= MaxProfiles:
 		return refuse(fault.TooLarge, "there are already 1000 local service profiles; delete one first")
 	}
-	tx.Save(profiles, []byte(name), body.Profile)
+	profiles.Put(tx, name, body.Profile)
 	return nil
 }
 
 func deleteProfile(tx *fsm.Tx, body *jabberpb.DeleteProfile) error {
-	if GetProfile(tx, body.Name) == nil {
+	if !profiles.Has(tx, body.Name) {
 		return NoProfile(body.Name)
 	}
 	if n := AssignedCounts(tx)[body.Name]; n > 0 {
 		return fault.New(fault.Conflict, "profile.delete", body.Name, fmt.Sprintf("the service profile %s is still assigned (users: %d); remove the assignments with muster profile unassign", body.Name, n))
 	}
-	for _, key := range fsm.Keys(tx, assignments, nil) {
-		if name := string(key); isDeleted(tx, name) && Assigned(tx, name) == body.Name {
-			tx.Delete(assignments, key)
+	for name, profile := range assignments.All(tx) {
+		if isDeleted(tx, name) && profile == body.Name {
+			assignments.Delete(tx, name)
 		}
 	}
-	tx.Delete(profiles, []byte(body.Name))
+	profiles.Delete(tx, body.Name)
 	return nil
 }
 
@@ -120,7 +112,7 @@ func assign(tx *fsm.Tx, body *jabberpb.Assign) error {
 	switch {
 	case len(body.Users) > MaxAssigned:
 		return fault.New(fault.TooLarge, "profile.assign", body.Profile, "at most 5000 users can be assigned at once")
-	case body.Profile != "" && GetProfile(tx, body.Profile) == nil:
+	case body.Profile != "" && !profiles.Has(tx, body.Profile):
 		return NoProfile(body.Profile)
 	}
 	for _, name := range body.Users {
@@ -128,9 +120,9 @@ func assign(tx *fsm.Tx, body *jabberpb.Assign) error {
 		case !user.Exists(tx, name):
 			return fault.New(fault.NotFound, "profile.assign", name, "there is no user "+name)
 		case body.Profile == "":
-			tx.Delete(assignments, []byte(name))
+			assignments.Delete(tx, name)
 		default:
-			tx.Put(assignments, []byte(name), []byte(body.Profile))
+			assignments.Put(tx, name, body.Profile)
 		}
 	}
 	return nil

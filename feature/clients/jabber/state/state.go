@@ -6,8 +6,6 @@
 package state
 
 import (
-	"bytes"
-	"encoding/binary"
 	"time"
 
 	"muster/feature/clients/jabber/state/jabberpb"
@@ -24,11 +22,19 @@ const (
 	logoutSweep  = 8  // expired rows that one logout deletes
 )
 
+// itemKey has a user, and a contact's ID or a property's name.
+type itemKey struct{ User, Item string }
+
+type logoutKey struct {
+	Expires int64 // Unix seconds
+	Session []byte
+}
+
 var (
-	profiles    = fsm.NewTable[[]byte, []byte]("jabber.profiles", fsm.Impersonal).Since(Since)                              // name → Profile
-	assignments = fsm.NewTable[[]byte, []byte]("jabber.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(Since) // user → profile name
-	contacts    = fsm.NewTable[[]byte, []byte]("jabber.contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(Since) // user, ID → Contact
-	logouts     = fsm.NewTable[[]byte, []byte]("jabber.logouts", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)  // expiry, session ID → empty
+	profiles    = fsm.NewTable[string, *Profile]("jabber.profiles", fsm.Impersonal).Since(Since)
+	assignments = fsm.NewTable[string, string]("jabber.assignments", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(Since) // user → profile name
+	contacts    = fsm.NewTable[itemKey, *Contact]("jabber.contacts", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(Since)
+	logouts     = fsm.NewTable[logoutKey, fsm.None]("jabber.logouts", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)
 )
 
 // Module returns the module.
@@ -50,12 +56,9 @@ func deleteUser(tx *fsm.Tx, name string) error {
 	if tx.Version() < Since {
 		return nil
 	}
-	tx.Delete(assignments, []byte(name))
-	for _, table := range []fsm.AnyTable{contacts, userConfig} {
-		for _, key := range fsm.Keys(tx, table, fsm.Prefix(name)) {
-			tx.Delete(table, key)
-		}
-	}
+	assignments.Delete(tx, name)
+	contacts.DeleteAll(tx, name)
+	userConfig.DeleteAll(tx, name)
 	return nil
 }
 
@@ -66,8 +69,7 @@ func LogoutEntry(session []byte, expires time.Time) *log.Entry {
 
 // LoggedOut reports whether a signed session key was invalidated.
 func LoggedOut(r fsm.Reader, session []byte, expires time.Time) bool {
-	_, ok := r.Get(logouts, logoutKey(session, expires.Unix()))
-	return ok
+	return logouts.Has(r, logoutKey{expires.Unix(), session})
 }
 
 // revoked is fsm.Module.Revoked.
@@ -75,29 +77,20 @@ func revoked(_ fsm.History, c fsm.Change) fsm.Revocation {
 	if c.Table != logouts || c.After == nil {
 		return fsm.Revocation{}
 	}
-	return fsm.Revokes("", "", LogoutEntry(c.Key[8:], time.Unix(int64(binary.BigEndian.Uint64(c.Key)), 0)))
-}
-
-func logoutKey(session []byte, expires int64) []byte {
-	return append(binary.BigEndian.AppendUint64(nil, uint64(expires)), session...)
+	key := logouts.KeyOf(c)
+	return fsm.Revokes("", "", LogoutEntry(key.Session, time.Unix(key.Expires, 0)))
 }
 
 func logout(tx *fsm.Tx, body *jabberpb.Logout) error {
 	if len(body.Session) == 0 || len(body.Session) > maxSessionID {
 		return fault.New(fault.BadRequest, "jabber.logout", "", "invalid session ID")
 	}
-	now := tx.Time().Unix()
-	var expired [][]byte
-	tx.Scan(logouts, nil, nil, func(k, _ []byte) bool {
-		if int64(binary.BigEndian.Uint64(k)) >= now {
-			return false
+	for key := range logouts.Range(tx).Limit(logoutSweep).Keys() {
+		if key.Expires >= tx.Time().Unix() {
+			break
 		}
-		expired = append(expired, bytes.Clone(k))
-		return len(expired) < logoutSweep
-	})
-	for _, key := range expired {
-		tx.Delete(logouts, key)
+		logouts.Delete(tx, key)
 	}
-	tx.Put(logouts, logoutKey(body.Session, body.Expires), nil)
+	logouts.Add(tx, logoutKey{body.Expires, body.Session})
 	return nil
 }

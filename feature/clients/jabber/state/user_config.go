@@ -20,7 +20,7 @@ const (
 	maxConfigSize   = 64 << 10 // bytes of all names and values
 )
 
-var userConfig = fsm.NewTable[[]byte, []byte]("jabber.user-config", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(UserConfigSince) // user, property name → value
+var userConfig = fsm.NewTable[itemKey, string]("jabber.user-config", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(UserConfigSince)
 
 // UserConfigEntry changes the named properties of a user. An empty value deletes a property.
 func UserConfigEntry(name string, properties []*Field) *log.Entry {
@@ -28,12 +28,8 @@ func UserConfigEntry(name string, properties []*Field) *log.Entry {
 }
 
 // UserConfig returns the properties that a user's clients have stored, in order of name.
-func UserConfig(r fsm.Reader, name string) (all []*Field) {
-	r.Scan(userConfig, fsm.Prefix(name), nil, func(k, v []byte) bool {
-		all = append(all, &Field{Name: fsm.SplitKey(k)[1], Value: string(v)})
-		return true
-	})
-	return all
+func UserConfig(r fsm.Reader, name string) []*Field {
+	return userConfig.Range(r, name).Map(func(k itemKey, value string) *Field { return &Field{Name: k.Item, Value: value} })
 }
 
 // CheckUserConfig returns a fault, BadRequest, if properties exceed the limits of a user's configuration.
@@ -59,11 +55,7 @@ func setUserConfig(tx *fsm.Tx, body *jabberpb.SetUserConfig) error {
 		return err
 	}
 	for _, p := range body.Properties {
-		if key := fsm.Key(body.User, p.Name); p.Value == "" {
-			tx.Delete(userConfig, key)
-		} else {
-			tx.Put(userConfig, key, []byte(p.Value))
-		}
+		userConfig.PutOrDelete(tx, itemKey{body.User, p.Name}, p.Value, p.Value != "")
 	}
 	return CheckUserConfig(UserConfig(tx, body.User))
 }

@@ -24,10 +24,12 @@ const (
 	maxName     = 1024     // bytes of a name or a namespace
 )
 
+type elementKey struct{ User, Namespace, Local string }
+
 // Tables of this module.
 var (
-	Elements   = fsm.NewTable[[]byte, []byte]("private.elements", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user, namespace, local name → element
-	countTable = fsm.NewTable[[]byte, []byte]("private.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))   // user → number of elements
+	Elements   = fsm.NewTable[elementKey, []byte]("private.elements", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
+	countTable = fsm.NewTable[string, *privatepb.CountRow]("private.counts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // by user
 )
 
 // Module returns the module of private storage.
@@ -48,7 +50,7 @@ func SetEntry(u jid.JID, local, ns string, xml []byte) *log.Entry {
 
 // Get returns an element as it was stored.
 func Get(r fsm.Reader, u jid.JID, local, ns string) ([]byte, bool) {
-	return r.Get(Elements, fsm.Key(u.Bare().String(), ns, local))
+	return Elements.Get(r, elementKey{u.Bare().String(), ns, local})
 }
 
 // DecodeChange tells which element of whom changed; xml is nil if it was
@@ -57,21 +59,15 @@ func DecodeChange(c fsm.Change) (u jid.JID, local, ns string, xml []byte, ok boo
 	if c.Table != Elements {
 		return jid.JID{}, "", "", nil, false
 	}
-	parts := fsm.SplitKey(c.Key)
-	return jid.MustParse(parts[0]), parts[2], parts[1], c.After, true
+	key := Elements.KeyOf(c)
+	xml, _ = Elements.After(c)
+	return jid.MustParse(key.User), key.Local, key.Namespace, xml, true
 }
 
 // DeleteUser forgets a user's elements; it is for user.Module.
 func DeleteUser(tx *fsm.Tx, name string) error {
-	var all [][]byte
-	tx.Scan(Elements, fsm.Prefix(name), nil, func(k, _ []byte) bool {
-		all = append(all, append([]byte(nil), k...))
-		return true
-	})
-	for _, k := range all {
-		tx.Delete(Elements, k)
-	}
-	tx.Delete(countTable, []byte(name))
+	Elements.DeleteAll(tx, name)
+	countTable.Delete(tx, name)
 	return nil
 }
 
@@ -85,28 +81,23 @@ func set(tx *fsm.Tx, body *privatepb.Set) error {
 	case len(body.Local) > maxName || len(body.Ns) > maxName || len(body.Xml) > MaxElement:
 		return refuse(fault.TooLarge, "the element is too large")
 	}
-	key := fsm.Key(body.User, body.Ns, body.Local)
-	_, have := tx.Get(Elements, key)
-	var row privatepb.CountRow
-	fsm.Load(tx, countTable, []byte(body.User), &row)
+	key := elementKey{body.User, body.Ns, body.Local}
+	have := Elements.Has(tx, key)
+	row := countTable.Value(tx, body.User)
 	switch forget := len(body.Xml) == 0; {
 	case forget && have:
-		tx.Delete(Elements, key)
+		Elements.Delete(tx, key)
 		row.Count--
 	case forget:
 		return nil
 	case !have && row.Count >= MaxElements:
 		return refuse(fault.TooLarge, "too many elements are stored; remove one first")
 	default:
-		tx.Put(Elements, key, body.Xml)
+		Elements.Put(tx, key, body.Xml)
 		if !have {
 			row.Count++
 		}
 	}
-	if row.Count == 0 {
-		tx.Delete(countTable, []byte(body.User))
-	} else {
-		tx.Save(countTable, []byte(body.User), &row)
-	}
+	countTable.PutOrDelete(tx, body.User, row, row.Count != 0)
 	return nil
 }

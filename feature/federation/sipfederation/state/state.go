@@ -5,10 +5,8 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"slices"
-	"strings"
 	"time"
 
 	roster "muster/feature/contacts/roster/state"
@@ -28,8 +26,10 @@ const MaxDialogs = 8
 // MaxDialogBytes bounds the stored headers of a dialog.
 const MaxDialogBytes = 4 << 10
 
+type dialogKey struct{ User, Watcher, ID string }
+
 // Dialogs holds the inbound subscriptions.
-var Dialogs = fsm.NewTable[[]byte, []byte]("sipfederation.dialogs", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(5) // user, watcher, ID → Dialog
+var Dialogs = fsm.NewTable[dialogKey, *pb.Dialog]("sipfederation.dialogs", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(5)
 
 // Module returns the module.
 func Module() fsm.Module {
@@ -69,26 +69,23 @@ func encodeKey(k sipdomain.DialogKey) *pb.Key {
 	return &pb.Key{User: k.User.String(), Watcher: k.Watcher.String(), Id: k.ID}
 }
 
-func rowKey(k *pb.Key) []byte { return append(fsm.Prefix(k.GetUser(), k.GetWatcher()), k.GetId()...) }
+func rowKey(k *pb.Key) dialogKey { return dialogKey{k.GetUser(), k.GetWatcher(), k.GetId()} }
 
-// KeyOf decodes a key of Dialogs.
-func KeyOf(key []byte) sipdomain.DialogKey {
-	parts := strings.SplitN(string(key), "\x00", 3)
-	return sipdomain.DialogKey{User: jid.MustParse(parts[0]), Watcher: jid.MustParse(parts[1]), ID: parts[2]}
+// Parse returns the key with its JIDs parsed.
+func (k dialogKey) Parse() sipdomain.DialogKey {
+	return sipdomain.DialogKey{User: jid.MustParse(k.User), Watcher: jid.MustParse(k.Watcher), ID: k.ID}
 }
 
-// Decode decodes a row of Dialogs.
-func Decode(k sipdomain.DialogKey, value []byte) *sipdomain.Dialog {
-	var row pb.Dialog
-	fsm.Decode(Dialogs, value, &row)
+// Decode converts a row of Dialogs.
+func Decode(k sipdomain.DialogKey, row *pb.Dialog) *sipdomain.Dialog {
 	return &sipdomain.Dialog{DialogKey: k, CallID: row.CallId, Local: row.Local, Remote: row.Remote, Target: row.Target, Routes: row.Routes,
 		Event: row.Event, Seen: row.Seen, Began: time.UnixMilli(row.Began), Expires: time.UnixMilli(row.Expires)}
 }
 
 // Get returns a dialog, or nil.
 func Get(r fsm.Reader, k sipdomain.DialogKey) *sipdomain.Dialog {
-	if value, ok := r.Get(Dialogs, rowKey(encodeKey(k))); ok {
-		return Decode(k, value)
+	if row, ok := Dialogs.Get(r, rowKey(encodeKey(k))); ok {
+		return Decode(k, row)
 	}
 	return nil
 }
@@ -103,51 +100,45 @@ func put(tx *fsm.Tx, body *pb.Put) error {
 	if !isUserJID(k.GetWatcher()) || k.GetId() == "" || body.Dialog == nil {
 		return fault.New(fault.BadRequest, "sipfederation.put", k.GetUser(), "malformed dialog")
 	}
-	key, value := rowKey(k), fsm.Encode(body.Dialog)
+	key := rowKey(k)
 	switch {
 	case !user.Exists(tx, k.User):
 		return fault.New(fault.NotFound, "sipfederation.put", k.User, "no such user")
-	case len(value)+len(k.Id) > MaxDialogBytes:
+	case len(fsm.Encode(body.Dialog))+len(k.Id) > MaxDialogBytes:
 		return fault.New(fault.TooLarge, "sipfederation.put", k.User, "the dialog's headers are too long")
 	}
 	type other struct {
-		key   []byte
+		key   dialogKey
 		began int64
 	}
 	var others []other
-	stale := false
-	tx.Scan(Dialogs, fsm.Prefix(k.User, k.Watcher), nil, func(k, v []byte) bool {
-		var row pb.Dialog
-		if fsm.Decode(Dialogs, v, &row); bytes.Equal(k, key) {
-			stale = row.Seen > body.Dialog.Seen
-		} else {
-			others = append(others, other{slices.Clone(k), row.Began})
+	for k, row := range Dialogs.All(tx, key.User, key.Watcher) {
+		if k != key {
+			others = append(others, other{k, row.Began})
+		} else if row.Seen > body.Dialog.Seen {
+			return nil
 		}
-		return true
-	})
-	if stale {
-		return nil
 	}
 	if len(others) >= MaxDialogs {
-		tx.Delete(Dialogs, slices.MinFunc(others, func(a, b other) int { return cmp.Compare(a.began, b.began) }).key)
+		Dialogs.Delete(tx, slices.MinFunc(others, func(a, b other) int { return cmp.Compare(a.began, b.began) }).key)
 	}
-	tx.Put(Dialogs, key, value)
+	Dialogs.Put(tx, key, body.Dialog)
 	return nil
 }
 
 func remove(tx *fsm.Tx, body *pb.Delete) error {
 	key := rowKey(body.GetKey())
-	if value, ok := tx.Get(Dialogs, key); ok && Decode(sipdomain.DialogKey{}, value).Seen <= body.Seen {
-		tx.Delete(Dialogs, key)
+	if row, ok := Dialogs.Get(tx, key); ok && row.Seen <= body.Seen {
+		Dialogs.Delete(tx, key)
 	}
 	return nil
 }
 
 func adopt(tx *fsm.Tx, body *pb.Adopt) error {
-	if _, arriving := tx.Get(user.ArrivalTable, []byte(body.User)); !arriving {
+	if !user.ArrivalTable.Has(tx, body.User) {
 		return nil // done before, or deleted since
 	}
-	tx.Delete(user.ArrivalTable, []byte(body.User))
+	user.ArrivalTable.Delete(tx, body.User)
 	for _, holder := range body.Holders {
 		if !isUserJID(holder) || holder == body.User || !user.Exists(tx, holder) {
 			continue
@@ -160,16 +151,9 @@ func adopt(tx *fsm.Tx, body *pb.Adopt) error {
 }
 
 func deleteUser(tx *fsm.Tx, name string) error {
-	var keys [][]byte
-	tx.Scan(Dialogs, fsm.Prefix(name), nil, func(k, _ []byte) bool {
-		keys = append(keys, slices.Clone(k))
-		return true
-	})
-	for _, k := range keys {
-		tx.Delete(Dialogs, k)
-	}
-	if _, arriving := tx.Get(user.ArrivalTable, []byte(name)); arriving {
-		tx.Delete(user.ArrivalTable, []byte(name))
+	Dialogs.DeleteAll(tx, name)
+	if user.ArrivalTable.Has(tx, name) {
+		user.ArrivalTable.Delete(tx, name)
 	}
 	return nil
 }

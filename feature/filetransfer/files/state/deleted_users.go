@@ -38,6 +38,6 @@ func forget(tx *fsm.Tx, name string) error {
 	for _, id := range ids {
 		remove(tx, id)
 	}
-	tx.Delete(ended, []byte(name))
+	ended.Delete(tx, name)
 	return nil
 }

@@ -11,18 +11,12 @@ import (
 
 // ended lists the accounts that release 1.9 or earlier deleted. That ended the downloads of their files, which a later
 // deletion does not. The files return with the account, or are deleted with it.
-var ended = fsm.NewTable[[]byte, []byte]("files.ended", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)).Since(log.DiscreetRaise) // alias → nothing
+var ended = fsm.NewTable[string, fsm.None]("files.ended", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)).Since(log.DiscreetRaise) // by alias
 
 // DownloadEnded reports whether the owner's deletion has ended the download of a file.
 func DownloadEnded(r fsm.Reader, f File) bool { return hasEnded(r, f.Owner) }
 
-func hasEnded(r fsm.Reader, owner string) bool {
-	if !user.IsAlias(owner) {
-		return false
-	}
-	_, listed := r.Get(ended, []byte(owner))
-	return listed
-}
+func hasEnded(r fsm.Reader, owner string) bool { return user.IsAlias(owner) && ended.Has(r, owner) }
 
 // keepDownloadsEnded fills ended, unless release 2.0 has served the data, and with it all these files.
 //
@@ -34,12 +28,11 @@ func keepDownloadsEnded(tx *fsm.Tx, from, to log.ClusterVersion) {
 		return
 	}
 
-	tx.Scan(usages, nil, nil, func(owner, _ []byte) bool {
-		if user.IsAlias(string(owner)) {
-			tx.Put(ended, owner, nil)
+	for owner := range usages.Keys(tx) {
+		if user.IsAlias(owner) {
+			ended.Add(tx, owner)
 		}
-		return true
-	})
+	}
 }
 
 // moveEnded follows a change of the files' owner. A restored account has a JID again, so its downloads resume.
@@ -48,8 +41,8 @@ func moveEnded(tx *fsm.Tx, from, to string) {
 		return
 	}
 
-	tx.Delete(ended, []byte(from))
+	ended.Delete(tx, from)
 	if user.IsAlias(to) {
-		tx.Put(ended, []byte(to), nil)
+		ended.Add(tx, to)
 	}
 }

@@ -22,7 +22,7 @@ func Room(r fsm.Reader, owner jid.JID, size int64, now time.Time) error {
 
 func room(r fsm.Reader, owner string, size int64, now time.Time, yearly bool) error {
 	quota := Quota.Get(r, 0) << 20
-	switch excess := usageOf(r, owner).Bytes + size - quota; {
+	switch excess := usages.Value(r, owner).Bytes + size - quota; {
 	case quota == 0 || excess <= 0:
 	case !yearly:
 		return fault.New(fault.Overloaded, "file.put", owner, fmt.Sprintf("your files would take more than the %d MB that each user has; when older ones expire there is room again, and administrators can delete some", quota>>20))
@@ -30,7 +30,7 @@ func room(r fsm.Reader, owner string, size int64, now time.Time, yearly bool) er
 		return errQuota.New(owner, fmt.Sprint(quota>>20))
 	}
 
-	if space := Space.Get(r, 0) << 20; space > 0 && usageOf(r, "").Bytes+size > space {
+	if space := Space.Get(r, 0) << 20; space > 0 && usages.Value(r, "").Bytes+size > space {
 		return fault.New(fault.Overloaded, "file.put", owner, "the server has no more room for files; administrators can delete some, or raise files.space")
 	}
 	return nil

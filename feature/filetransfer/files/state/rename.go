@@ -1,17 +1,15 @@
 package state
 
 import (
-	"muster/feature/filetransfer/files/state/filespb"
 	"muster/fsm"
 )
 
 // renameUser changes the owner of a user's files. Their URLs stay valid.
 func renameUser(tx *fsm.Tx, from, to string) error {
 	for _, id := range idsOf(tx, from) {
-		var row filespb.Row
-		if fsm.Load(tx, files, []byte(id), &row) {
+		if row, ok := Files.Get(tx, id); ok {
 			row.Owner = to
-			tx.Save(files, []byte(id), &row)
+			Files.Put(tx, id, row)
 		}
 	}
 	moveEnded(tx, from, to)

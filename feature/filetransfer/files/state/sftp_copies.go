@@ -37,17 +37,15 @@ const nobody = ""
 
 // Uncopied calls fn for the files that wait for a copy outside, until it returns false.
 func Uncopied(r fsm.Reader, fn func(File) bool) {
-	r.Scan(owned, fsm.Prefix(nobody), nil, func(k, _ []byte) bool {
-		f, ok := Get(r, fsm.SplitKey(k)[1])
-		return !ok || fn(f)
-	})
+	for key := range owned.Keys(r, nobody) {
+		if f, ok := Get(r, key.ID); ok && !fn(f) {
+			return
+		}
+	}
 }
 
 // WaitsForCopy reports whether a file has no copy outside yet, and shall have one.
-func WaitsForCopy(r fsm.Reader, id string) bool {
-	_, waits := r.Get(owned, fsm.Key(nobody, id))
-	return waits
-}
+func WaitsForCopy(r fsm.Reader, id string) bool { return owned.Has(r, ownedKey{nobody, id}) }
 
 // CopiedEntry says that files have their copies outside, at most MaxFiles.
 func CopiedEntry(ids ...string) *log.Entry {
@@ -59,7 +57,7 @@ func copied(tx *fsm.Tx, body *filespb.Copied) error {
 		return fault.New(fault.TooLarge, "file.copied", "", "too many files at once")
 	}
 	for _, id := range body.Ids {
-		tx.Delete(owned, fsm.Key(nobody, id))
+		owned.Delete(tx, ownedKey{nobody, id})
 	}
 	return nil
 }

@@ -39,20 +39,20 @@ var (
 		"Storage limit for the uploaded files of all users, in MiB, not counting replicas. 0: limited by disk space only.").Size(config.MiB)
 )
 
-var (
-	files  = fsm.NewTable[[]byte, []byte]("files.files", fsm.Naming(fsm.WithPurge, fsm.Exported))    // id → Row
-	owned  = fsm.NewTable[[]byte, []byte]("files.owned", fsm.ByKey(1, fsm.WithPurge, fsm.Internal))  // owner, id → nothing
-	usages = fsm.NewTable[[]byte, []byte]("files.usages", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)) // owner, or "" for all → Usage
-)
+type ownedKey struct{ Owner, ID string }
 
-// Files is the table of files, for who follows its changes (DecodeGone).
-var Files = files
+// The tables. DecodeGone decodes the changes of Files.
+var (
+	Files  = fsm.NewTable[string, *filespb.Row]("files.files", fsm.Naming(fsm.WithPurge, fsm.Exported)) // by ID
+	owned  = fsm.NewTable[ownedKey, fsm.None]("files.owned", fsm.ByKey(1, fsm.WithPurge, fsm.Internal))
+	usages = fsm.NewTable[string, *filespb.Usage]("files.usages", fsm.ByKey(1, fsm.WithPurge, fsm.Internal)) // by owner, or "" for all
+)
 
 // Module returns the module of files.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:   "feature/filetransfer/files/state",
-		Tables: []fsm.AnyTable{files, owned, usages, trail, ended},
+		Tables: []fsm.AnyTable{Files, owned, usages, trail, ended},
 		Handlers: map[log.Kind]fsm.Handler{log.FilePut: fsm.Handle(put), log.FileRemove: fsm.Handle(remove), log.FileHold: fsm.Handle(hold),
 			log.FileTrail: fsm.Handle(note), log.FileTrailTrim: fsm.Handle(forgetTrail), log.FileVerdict: fsm.Handle(judge), log.FileCopied: fsm.Handle(copied)},
 		Upgraded:       keepDownloadsEnded,
@@ -130,11 +130,11 @@ func HoldEntry(changed ...File) *log.Entry {
 
 // Get returns a file; false if there is none.
 func Get(r fsm.Reader, id string) (File, bool) {
-	var row filespb.Row
-	if id == "" || !fsm.Load(r, files, []byte(id), &row) {
+	row, ok := Files.Get(r, id)
+	if !ok {
 		return File{}, false
 	}
-	return fileOf(id, &row), true
+	return fileOf(id, row), true
 }
 
 func fileOf(id string, row *filespb.Row) File {
@@ -144,11 +144,11 @@ func fileOf(id string, row *filespb.Row) File {
 
 // Each calls fn for all files in order of id, from one on, until it returns false.
 func Each(r fsm.Reader, from string, fn func(File) bool) {
-	r.Scan(files, nil, []byte(from), func(k, v []byte) bool {
-		var row filespb.Row
-		fsm.Decode(files, v, &row)
-		return fn(fileOf(string(k), &row))
-	})
+	for id, row := range Files.Range(r).From(from).All() {
+		if !fn(fileOf(id, row)) {
+			return
+		}
+	}
 }
 
 // Of returns a user's files in order of id.
@@ -162,33 +162,25 @@ func Of(r fsm.Reader, owner jid.JID) (all []File) {
 }
 
 func idsOf(r fsm.Reader, owner string) (ids []string) {
-	r.Scan(owned, fsm.Prefix(owner), nil, func(k, _ []byte) bool {
-		ids = append(ids, fsm.SplitKey(k)[1])
-		return true
-	})
+	for key := range owned.Keys(r, owner) {
+		ids = append(ids, key.ID)
+	}
 	return ids
 }
 
 // Usage returns how many files a user has, and their bytes; for the zero address those of all.
 func Usage(r fsm.Reader, owner jid.JID) (count, bytes int64) {
-	u := usageOf(r, owner.Bare().String())
+	u := usages.Value(r, owner.Bare().String())
 	return u.Files, u.Bytes
-}
-
-func usageOf(r fsm.Reader, owner string) *filespb.Usage {
-	u := &filespb.Usage{}
-	fsm.Load(r, usages, []byte(owner), u)
-	return u
 }
 
 // DecodeGone returns the file that a change of Files has removed.
 func DecodeGone(c fsm.Change) (File, bool) {
-	if c.Table != files || c.After != nil {
+	if c.Table != Files || c.After != nil {
 		return File{}, false
 	}
-	var row filespb.Row
-	fsm.Decode(files, c.Before, &row)
-	return fileOf(string(c.Key), &row), true
+	row, _ := Files.Before(c)
+	return fileOf(Files.KeyOf(c), row), true
 }
 
 func put(tx *fsm.Tx, body *filespb.Put) error {
@@ -201,7 +193,7 @@ func put(tx *fsm.Tx, body *filespb.Put) error {
 	case !user.Exists(tx, body.Owner):
 		return refuse(fault.NotFound, "there is no such user")
 	}
-	if _, there := tx.Get(files, []byte(body.Id)); there {
+	if Files.Has(tx, body.Id) {
 		return refuse(fault.Conflict, "this address has a file already; ask for another one")
 	}
 	if err := room(tx, body.Owner, body.Size, tx.Time(), tx.Version() >= log.LastingFiles); err != nil {
@@ -211,11 +203,11 @@ func put(tx *fsm.Tx, body *filespb.Put) error {
 	if body.Checked {
 		verdict = Awaited
 	}
-	tx.Save(files, []byte(body.Id), &filespb.Row{Verdict: verdict, Owner: body.Owner, Name: body.Name, Type: body.Type, Size: body.Size, Digest: body.Digest, Copy: body.Copy,
+	Files.Put(tx, body.Id, &filespb.Row{Verdict: verdict, Owner: body.Owner, Name: body.Name, Type: body.Type, Size: body.Size, Digest: body.Digest, Copy: body.Copy,
 		Holders: body.Holders, Object: body.Object, Time: tx.Time().UnixNano(), FollowsMessages: tx.Version() >= log.LastingFiles})
-	tx.Put(owned, fsm.Key(body.Owner, body.Id), nil)
+	owned.Add(tx, ownedKey{body.Owner, body.Id})
 	if CopyTo.Get(tx, 0) != "" {
-		tx.Put(owned, fsm.Key(nobody, body.Id), nil)
+		owned.Add(tx, ownedKey{nobody, body.Id})
 	}
 	count(tx, body.Owner, 1, body.Size)
 	return nil
@@ -228,23 +220,20 @@ func count(tx *fsm.Tx, owner string, number, bytes int64) {
 
 func countFor(tx *fsm.Tx, number, bytes int64, keys ...string) {
 	for _, key := range keys {
-		u := usageOf(tx, key)
+		u := usages.Value(tx, key)
 		u.Files, u.Bytes = u.Files+number, u.Bytes+bytes
-		if u.Files == 0 {
-			tx.Delete(usages, []byte(key))
-		} else {
-			tx.Save(usages, []byte(key), u)
-		}
+		usages.PutOrDelete(tx, key, u, u.Files != 0)
 	}
 }
 
 func drop(tx *fsm.Tx, id string) {
 	if f, ok := Get(tx, id); ok {
 		deferDeletion(tx, f)
-		tx.Delete(files, []byte(id))
-		tx.Delete(owned, fsm.Key(f.Owner, id))
-		tx.Delete(owned, fsm.Key(nobody, id))
-		if countFor(tx, -1, -f.Size, ""); !f.Orphan {
+		Files.Delete(tx, id)
+		owned.Delete(tx, ownedKey{f.Owner, id})
+		owned.Delete(tx, ownedKey{nobody, id})
+		countFor(tx, -1, -f.Size, "")
+		if !f.Orphan {
 			countFor(tx, -1, -f.Size, f.Owner)
 		}
 	}
@@ -283,31 +272,30 @@ func hold(tx *fsm.Tx, body *filespb.Hold) error {
 		return fault.New(fault.TooLarge, "file.hold", "", "too many files at once")
 	}
 	for _, f := range body.Files {
-		var row filespb.Row
-		if f.Id == "" || len(f.Holders) == 0 || !fsm.Load(tx, files, []byte(f.Id), &row) || slices.Equal(row.Holders, f.Holders) {
+		row, ok := Files.Get(tx, f.Id)
+		if !ok || len(f.Holders) == 0 || slices.Equal(row.Holders, f.Holders) {
 			continue
 		}
 		row.Holders = f.Holders
-		tx.Save(files, []byte(f.Id), &row)
+		Files.Put(tx, f.Id, row)
 	}
 	return nil
 }
 
 func withdraw(tx *fsm.Tx, id string) {
-	var row filespb.Row
-	if id == "" || !fsm.Load(tx, files, []byte(id), &row) || row.Orphan {
+	row, ok := Files.Get(tx, id)
+	if !ok || row.Orphan {
 		return
 	}
 	row.Orphan = true
-	tx.Save(files, []byte(id), &row)
-	tx.Delete(owned, fsm.Key(row.Owner, id))
+	Files.Put(tx, id, row)
+	owned.Delete(tx, ownedKey{row.Owner, id})
 	countFor(tx, -1, -row.Size, row.Owner)
 }
 
 func retract(tx *fsm.Tx, id string) {
-	var row filespb.Row
-	if id != "" && fsm.Load(tx, files, []byte(id), &row) {
+	if row, ok := Files.Get(tx, id); ok {
 		row.Retracted = true
-		tx.Save(files, []byte(id), &row)
+		Files.Put(tx, id, row)
 	}
 }

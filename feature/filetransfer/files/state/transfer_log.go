@@ -2,8 +2,6 @@ package state
 
 import (
 	"bytes"
-	"encoding/binary"
-	"math"
 	"time"
 
 	"muster/feature/filetransfer/files/state/filespb"
@@ -20,7 +18,15 @@ const (
 	maxAddress = 3100 // bytes of an address of a person or room
 )
 
-var trail = fsm.NewTable[[]byte, *filespb.Event]("files.trail", fsm.ByField("who", fsm.AfterPeriod, fsm.Shown)) // time, mark → Event
+type trailKey struct {
+	Time int64 // Unix nanoseconds
+	Mark uint32
+}
+
+var trail = fsm.NewTable[trailKey, *filespb.Event]("files.trail", fsm.ByField("who", fsm.AfterPeriod, fsm.Shown))
+
+// encodedTrail lets a search skip the rows of other files without decoding them.
+var encodedTrail = trail.As[trailKey, []byte]()
 
 // What happened to a file.
 const (
@@ -66,42 +72,38 @@ func JudgeEntry(id string, v Verdict, reason string) *log.Entry {
 
 // Trail calls fn for what happened, the latest first, until it returns false.
 func Trail(r fsm.Reader, fn func(Event) bool) {
-	r.ScanBack(trail, nil, nil, func(_, v []byte) bool { return fn(decodeEvent(v)) })
+	for e := range trail.Range(r).Backward().Values() {
+		if !fn(eventOf(e)) {
+			return
+		}
+	}
 }
 
 // EventsOf returns a file's events since a time, oldest first.
 func EventsOf(r fsm.Reader, id string, since time.Time) (all []Event) {
 	key := []byte(id)
-	r.Scan(trail, nil, trailKey(since.UnixNano(), 0), func(_, v []byte) bool {
-		if !bytes.Contains(v, key) {
-			return true
+	for row := range encodedTrail.Range(r).From(trailKey{Time: since.UnixNano()}).Values() {
+		if !bytes.Contains(row, key) {
+			continue
 		}
 
-		if e := decodeEvent(v); e.File == id {
-			all = append(all, e)
+		if e := trail.Decode(row); e.File == id {
+			all = append(all, eventOf(e))
 		}
-		return true
-	})
+	}
 	return all
 }
 
-func decodeEvent(row []byte) Event {
-	var e filespb.Event
-	fsm.Decode(trail, row, &e)
+func eventOf(e *filespb.Event) Event {
 	return Event{time.Unix(0, e.Time), e.Mark, e.What, e.File, e.Name, e.Size, e.Owner, e.Who, e.To, e.From}
 }
 
 // Oldest returns when the first event was that is remembered; false if none is.
-func Oldest(r fsm.Reader) (at time.Time, ok bool) {
-	r.Scan(trail, nil, nil, func(k, _ []byte) bool {
-		at, ok = time.Unix(0, int64(binary.BigEndian.Uint64(k))), true
-		return false
-	})
-	return at, ok
-}
-
-func trailKey(at int64, mark uint32) []byte {
-	return binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint64(nil, uint64(at)), mark)
+func Oldest(r fsm.Reader) (time.Time, bool) {
+	for key := range trail.Keys(r) {
+		return time.Unix(0, key.Time), true
+	}
+	return time.Time{}, false
 }
 
 func note(tx *fsm.Tx, body *filespb.Trail) error {
@@ -112,32 +114,22 @@ func note(tx *fsm.Tx, body *filespb.Trail) error {
 		if one.GetTime() <= 0 || one.What == "" || len(one.File) > maxID || len(one.Name) > maxName || max(len(one.Owner), len(one.Who), len(one.To), len(one.From)) > maxAddress {
 			continue // a line that nobody could read would hold up the others
 		}
-		tx.Save(trail, trailKey(one.Time, one.Mark), one)
+		trail.Put(tx, trailKey{one.Time, one.Mark}, one)
 	}
 	return nil
 }
 
 func forgetTrail(tx *fsm.Tx, body *filespb.Forget) error {
-	var old [][]byte
-	tx.Scan(trail, nil, nil, func(k, _ []byte) bool {
-		if binary.BigEndian.Uint64(k) >= uint64(min(max(body.Before, 0), math.MaxInt64)) || len(old) == maxForget {
-			return false
-		}
-		old = append(old, append([]byte(nil), k...))
-		return true
-	})
-	for _, k := range old {
-		tx.Delete(trail, k)
-	}
+	trail.Range(tx).Before(trailKey{Time: max(body.Before, 0)}).Limit(maxForget).Delete(tx)
 	return nil
 }
 
 func judge(tx *fsm.Tx, body *filespb.Judge) error {
-	var row filespb.Row
-	if body.Id == "" || !fsm.Load(tx, files, []byte(body.Id), &row) {
+	row, ok := Files.Get(tx, body.Id)
+	if !ok {
 		return nil
 	}
 	row.Verdict, row.Reason = body.Verdict, body.Reason
-	tx.Save(files, []byte(body.Id), &row)
+	Files.Put(tx, body.Id, row)
 	return nil
 }

@@ -6,7 +6,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
@@ -24,8 +23,8 @@ const Since log.ClusterVersion = 7
 const maxRow = 16 << 10 // bytes: a setting's value and some short fields
 
 var (
-	attachments = fsm.NewTable[[]byte, []byte]("backups.attachments", fsm.Impersonal).Since(Since) // node → Attachment
-	progress    = fsm.NewTable[[]byte, []byte]("backups.progress", fsm.Impersonal).Since(Since)    // repository ID → Progress
+	attachments = fsm.NewTable[uint32, *backupspb.Attachment]("backups.attachments", fsm.Impersonal).Since(Since) // by node
+	progress    = fsm.NewTable[string, *backupspb.Progress]("backups.progress", fsm.Impersonal).Since(Since)      // by repository ID
 )
 
 var (
@@ -70,26 +69,21 @@ func ProgressEntry(p Progress) *log.Entry {
 
 // Attachments returns the attachments of current and former nodes, by node ID.
 func Attachments(r fsm.Reader) (all []Attachment) {
-	r.Scan(attachments, nil, nil, func(_, value []byte) bool {
-		if row := new(backupspb.Attachment); proto.Unmarshal(value, row) == nil {
-			all = append(all, Attachment{row.Node, row.Location, row.Repository, row.Failing})
-		}
-		return true
-	})
+	for row := range attachments.Values(r) {
+		all = append(all, Attachment{row.Node, row.Location, row.Repository, row.Failing})
+	}
 	return all
 }
 
 // AttachmentOf returns a node's attachment. Its location is empty if there is none.
 func AttachmentOf(r fsm.Reader, node uint32) Attachment {
-	var row backupspb.Attachment
-	fsm.Load(r, attachments, nodeKey(node), &row)
+	row := attachments.Value(r, node)
 	return Attachment{node, row.Location, row.Repository, row.Failing}
 }
 
 // ProgressOf returns a repository's progress.
 func ProgressOf(r fsm.Reader, repository string) Progress {
-	var row backupspb.Progress
-	fsm.Load(r, progress, []byte(repository), &row)
+	row := progress.Value(r, repository)
 	p := Progress{Repository: repository, Node: row.Node, Timeline: row.Timeline}
 	if row.Restorable > 0 {
 		p.Restorable = time.Unix(row.Restorable, 0).UTC()
@@ -102,8 +96,6 @@ func Attached(r fsm.Reader, repository string) bool {
 	return repository != "" && slices.ContainsFunc(Attachments(r), func(a Attachment) bool { return a.Repository == repository })
 }
 
-func nodeKey(node uint32) []byte { return binary.BigEndian.AppendUint32(nil, node) }
-
 func attach(tx *fsm.Tx, body *backupspb.Attachment) error {
 	if body.Node == 0 || body.Location == "" || proto.Size(body) > maxRow {
 		return errAttachment.New("")
@@ -112,9 +104,9 @@ func attach(tx *fsm.Tx, body *backupspb.Attachment) error {
 	if body.Repository == "" && body.Location == before.Location {
 		body.Repository = before.Repository
 	}
-	tx.Save(attachments, nodeKey(body.Node), &backupspb.Attachment{Node: body.Node, Location: body.Location, Repository: body.Repository, Failing: body.Failing})
+	attachments.Put(tx, body.Node, &backupspb.Attachment{Node: body.Node, Location: body.Location, Repository: body.Repository, Failing: body.Failing})
 	if before.Repository != "" && !Attached(tx, before.Repository) {
-		tx.Delete(progress, []byte(before.Repository))
+		progress.Delete(tx, before.Repository)
 	}
 	return nil
 }
@@ -124,7 +116,7 @@ func advance(tx *fsm.Tx, body *backupspb.Progress) error {
 		return errProgress.New("")
 	}
 	if Attached(tx, body.Repository) {
-		tx.Save(progress, []byte(body.Repository), &backupspb.Progress{Node: body.Node, Restorable: body.Restorable, Timeline: body.Timeline})
+		progress.Put(tx, body.Repository, &backupspb.Progress{Node: body.Node, Restorable: body.Restorable, Timeline: body.Timeline})
 	}
 	return nil
 }

@@ -19,7 +19,7 @@ import (
 // maxRecord bounds a record, in bytes: a reason of outside.MaxReason, a host name and some short fields.
 const maxRecord = 2048
 
-var suspensions = fsm.NewTable[[]byte, []byte]("integrations.suspensions", fsm.Impersonal).Since(5) // system → Suspension
+var suspensions = fsm.NewTable[string, *integrationspb.Suspension]("integrations.suspensions", fsm.Impersonal).Since(5) // by system
 
 // Module returns the module of suspensions.
 func Module() fsm.Module {
@@ -38,8 +38,8 @@ func SuspendEntry(system string, s outside.Suspension) *log.Entry {
 
 // Get returns a system's record; the zero value if there is none.
 func Get(r fsm.Reader, system string) outside.Suspension {
-	var row integrationspb.Suspension
-	if value, ok := r.Get(suspensions, []byte(system)); !ok || proto.Unmarshal(value, &row) != nil {
+	row, ok := suspensions.Get(r, system)
+	if !ok {
 		return outside.Suspension{}
 	}
 	return outside.Suspension{Fingerprint: row.Fingerprint, At: time.UnixMilli(row.At), Node: row.Node, Reason: row.Reason}
@@ -50,7 +50,7 @@ func suspend(tx *fsm.Tx, body *integrationspb.Suspension) error {
 		return fault.New(fault.BadRequest, "integration.suspend", "", "the record names no system or is too long")
 	}
 	if time.UnixMilli(body.At).After(Get(tx, body.System).At) {
-		tx.Save(suspensions, []byte(body.System), &integrationspb.Suspension{Fingerprint: body.Fingerprint, At: body.At, Node: body.Node, Reason: body.Reason})
+		suspensions.Put(tx, body.System, &integrationspb.Suspension{Fingerprint: body.Fingerprint, At: body.At, Node: body.Node, Reason: body.Reason})
 	}
 	return nil
 }

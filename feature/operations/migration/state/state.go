@@ -25,8 +25,8 @@ const Since = 5
 const MaxItems = 100_000
 
 var (
-	imported = fsm.NewTable[[]byte, []byte]("transfer.imported", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // user → RecordRow
-	vacated  = fsm.NewTable[[]byte, []byte]("transfer.vacated", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)   // hash of a JID → empty
+	imported = fsm.NewTable[string, *transferpb.RecordRow]("transfer.imported", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)
+	vacated  = fsm.NewTable[[16]byte, fsm.None]("transfer.vacated", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since) // by hash of a JID
 )
 
 // Module returns the module of import records.
@@ -47,47 +47,43 @@ func RecordEntry(u jid.JID, items []uint64) *log.Entry {
 
 // Imported returns a user's fingerprints in ascending order.
 func Imported(r fsm.Reader, u jid.JID) []uint64 {
-	var row transferpb.RecordRow
-	fsm.Load(r, imported, []byte(u.Bare().String()), &row)
-	return row.Items
+	return imported.Value(r, u.Bare().String()).Items
 }
 
 func record(tx *fsm.Tx, body *transferpb.Record) error {
 	if !user.Exists(tx, body.User) {
 		return fault.New(fault.NotFound, "import.record", body.User, "there is no such user")
 	}
-	var row transferpb.RecordRow
-	fsm.Load(tx, imported, []byte(body.User), &row)
+	row := imported.Value(tx, body.User)
 	row.Items = append(row.Items, body.Items[:min(len(body.Items), MaxItems-len(row.Items))]...)
 	slices.Sort(row.Items)
 	row.Items = slices.Compact(row.Items)
-	tx.Save(imported, []byte(body.User), &row)
+	imported.Put(tx, body.User, row)
 	return nil
 }
 
 // Vacated reports whether an account with imported data once had this JID and was deleted or renamed.
 func Vacated(r fsm.Reader, u jid.JID) bool {
-	_, ok := r.Get(vacated, vacatedKey(u.Bare().String()))
-	return ok
+	return vacated.Has(r, vacatedKey(u.Bare().String()))
 }
 
-func vacatedKey(name string) []byte {
+func vacatedKey(name string) [16]byte {
 	sum := sha256.Sum256([]byte(name))
-	return sum[:16]
+	return [16]byte(sum[:16])
 }
 
 func renameUser(tx *fsm.Tx, from, to string) error {
-	if _, ok := tx.Get(imported, []byte(from)); ok {
-		tx.Move(imported, []byte(from), []byte(to))
-		tx.Put(vacated, vacatedKey(from), nil)
+	if imported.Has(tx, from) {
+		imported.Move(tx, from, to)
+		vacated.Add(tx, vacatedKey(from))
 	}
 	return nil
 }
 
 func deleteUser(tx *fsm.Tx, name string) error {
-	if _, ok := tx.Get(imported, []byte(name)); ok {
-		tx.Delete(imported, []byte(name))
-		tx.Put(vacated, vacatedKey(name), nil)
+	if imported.Has(tx, name) {
+		imported.Delete(tx, name)
+		vacated.Add(tx, vacatedKey(name))
 	}
 	return nil
 }

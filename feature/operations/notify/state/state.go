@@ -6,7 +6,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"time"
 
 	"muster/feature/operations/notify/state/notifypb"
@@ -23,9 +22,9 @@ const (
 )
 
 var (
-	open    = fsm.NewTable[[]byte, []byte]("notify.open", fsm.Naming(fsm.AfterPeriod, fsm.Internal))   // name → Open
-	events  = fsm.NewTable[[]byte, []byte]("notify.events", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // number → Event
-	cursors = fsm.NewTable[[]byte, []byte]("notify.cursors", fsm.Impersonal)                           // channel → Cursor
+	open    = fsm.NewTable[string, *notifypb.Open]("notify.open", fsm.Naming(fsm.AfterPeriod, fsm.Internal)) // by alarm name
+	events  = fsm.NewTable[uint64, *notifypb.Event]("notify.events", fsm.Naming(fsm.AfterPeriod, fsm.Internal))
+	cursors = fsm.NewTable[string, *notifypb.Cursor]("notify.cursors", fsm.Impersonal) // by channel
 )
 
 // Module returns the module of notifications.
@@ -86,50 +85,38 @@ func ForgetEntry(channel string) *log.Entry {
 // Open returns the alarms that were noted and are not over, by name.
 func Open(r fsm.Reader) map[string]Alarm {
 	all := map[string]Alarm{}
-	for _, row := range fsm.Rows[notifypb.Open](r, open, nil) {
+	for row := range open.Values(r) {
 		all[row.Alarm.GetName()] = alarmOf(row.Alarm)
 	}
 	return all
 }
 
 // Events returns what came after an event, the oldest first, most at most.
-func Events(r fsm.Reader, after uint64, most int) (all []Event) {
-	r.Scan(events, nil, key(after+1), func(k, v []byte) bool {
-		var row notifypb.Event
-		fsm.Decode(events, v, &row)
-		all = append(all, Event{binary.BigEndian.Uint64(k), row.Incident, row.Raised, time.Unix(row.At, 0).UTC(), alarmOf(row.Alarm)})
-		return len(all) < most
+func Events(r fsm.Reader, after uint64, most int) []Event {
+	return events.Range(r).After(after).Limit(most).Map(func(number uint64, row *notifypb.Event) Event {
+		return Event{number, row.Incident, row.Raised, time.Unix(row.At, 0).UTC(), alarmOf(row.Alarm)}
 	})
-	return all
 }
 
 // Last returns the number of the latest event; 0 if there is none.
-func Last(r fsm.Reader) (number uint64) {
-	r.ScanBack(events, nil, nil, func(k, _ []byte) bool {
-		number = binary.BigEndian.Uint64(k)
-		return false
-	})
+func Last(r fsm.Reader) uint64 {
+	number, _, _ := events.Range(r).Backward().First()
 	return number
 }
 
 // Cursor returns how far a channel was told; false if it never was.
 func Cursor(r fsm.Reader, channel string) (uint64, bool) {
-	var row notifypb.Cursor
-	ok := fsm.Load(r, cursors, fsm.Key(channel), &row)
+	row, ok := cursors.Get(r, channel)
 	return row.Number, ok
 }
 
-func key(number uint64) []byte { return binary.BigEndian.AppendUint64(nil, number) }
-
 func note(tx *fsm.Tx, body *notifypb.Note) error {
-	count := 0
-	tx.Scan(open, nil, nil, func(_, _ []byte) bool { count++; return true })
+	count := open.Range(tx).Count()
 	for _, a := range body.Raised {
 		if a.GetName() == "" {
 			return fault.New(fault.BadRequest, "notify.note", "", "an alarm has a name")
 		}
-		var row notifypb.Open
-		known := fsm.Load(tx, open, fsm.Key(a.Name), &row)
+		row, known := open.Get(tx, a.Name)
 		if known && row.Alarm.GetSeverity() == a.Severity && row.Alarm.GetStage() >= a.Stage || !known && count >= MaxOpen {
 			continue // another leader noted it
 		}
@@ -139,15 +126,15 @@ func note(tx *fsm.Tx, body *notifypb.Note) error {
 			count++
 		}
 		row.Alarm = a
-		tx.Save(open, fsm.Key(a.Name), &row)
+		open.Put(tx, a.Name, row)
 		record(tx, number, &notifypb.Event{Incident: row.Number, Raised: true, At: tx.Time().Unix(), Alarm: a})
 	}
 	for _, name := range body.Cleared {
-		var row notifypb.Open
-		if !fsm.Load(tx, open, fsm.Key(name), &row) {
+		row, ok := open.Get(tx, name)
+		if !ok {
 			continue
 		}
-		tx.Delete(open, fsm.Key(name))
+		open.Delete(tx, name)
 		record(tx, Last(tx)+1, &notifypb.Event{Incident: row.Number, At: tx.Time().Unix(), Alarm: row.Alarm})
 	}
 	return nil
@@ -155,22 +142,21 @@ func note(tx *fsm.Tx, body *notifypb.Note) error {
 
 // record keeps an event, and drops those that are too old: numbers have no gaps.
 func record(tx *fsm.Tx, number uint64, e *notifypb.Event) {
-	tx.Save(events, key(number), e)
+	events.Put(tx, number, e)
 	if number > MaxEvents {
-		tx.Delete(events, key(number-MaxEvents))
+		events.Delete(tx, number-MaxEvents)
 	}
 }
 
 func told(tx *fsm.Tx, body *notifypb.Told) error {
-	var row notifypb.Cursor
-	known := fsm.Load(tx, cursors, fsm.Key(body.Channel), &row)
+	row, known := cursors.Get(tx, body.Channel)
 	switch {
 	case body.Channel == "":
 		return fault.New(fault.BadRequest, "notify.told", "", "a channel has a name")
 	case body.Forget:
-		tx.Delete(cursors, fsm.Key(body.Channel))
+		cursors.Delete(tx, body.Channel)
 	case !known || body.Number > row.Number:
-		tx.Save(cursors, fsm.Key(body.Channel), &notifypb.Cursor{Number: body.Number})
+		cursors.Put(tx, body.Channel, &notifypb.Cursor{Number: body.Number})
 	}
 	return nil
 }

@@ -2,9 +2,10 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 	"time"
+
+	"google.golang.org/protobuf/proto"
 
 	roster "muster/feature/contacts/roster/state"
 	peering "muster/feature/identity/peers/state"
@@ -17,10 +18,10 @@ import (
 
 // The journal lists renames and deletions. A row's position is its time in Unix nanoseconds, so that positions keep rising after a restore from backup.
 var (
-	JournalTable = fsm.NewTable[[]byte, []byte]("move.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)           // position → Rename
-	successors   = fsm.NewTable[[]byte, []byte]("move.successors", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)        // old JID → position of its latest rename
-	releases     = fsm.NewTable[[]byte, []byte]("move.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover)     // old JID → position of its latest rename or deletion
-	acquisitions = fsm.NewTable[[]byte, []byte]("move.acquisitions", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // new JID → position of the latest rename to it
+	JournalTable = fsm.NewTable[uint64, *movepb.Rename]("move.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)   // by position
+	successors   = fsm.NewTable[string, uint64]("move.successors", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peering.Since)        // old JID → position of its latest rename
+	releases     = fsm.NewTable[string, uint64]("move.releases", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover)     // old JID → position of its latest rename or deletion
+	acquisitions = fsm.NewTable[string, uint64]("move.acquisitions", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // new JID → position of the latest rename to it
 )
 
 // maxSuccessors is how many consecutive renames of one user Successors follows.
@@ -28,28 +29,27 @@ const maxSuccessors = 8
 
 // RenamesAfter returns the renames after a position that concern a peer: limit at most, and about maxBytes.
 func RenamesAfter(r fsm.Reader, peerID string, position uint64, limit, maxBytes int) (all []user.RemoteRename) {
-	r.Scan(JournalTable, nil, binary.BigEndian.AppendUint64(nil, position+1), func(k, v []byte) bool {
-		var row movepb.Rename
-		if fsm.Decode(JournalTable, v, &row); slices.Contains(row.Peers, peerID) {
-			all = append(all, user.RemoteRename{Position: binary.BigEndian.Uint64(k), From: row.From, To: row.To, Contacts: row.Contacts,
+	for at, row := range JournalTable.Range(r).From(position + 1).All() {
+		if slices.Contains(row.Peers, peerID) {
+			all = append(all, user.RemoteRename{Position: at, From: row.From, To: row.To, Contacts: row.Contacts,
 				Account: row.Account, Retained: row.Retained})
-			maxBytes -= len(v)
+			maxBytes -= proto.Size(row)
 		}
-		return len(all) < limit && maxBytes > 0
-	})
+		if len(all) >= limit || maxBytes <= 0 {
+			break
+		}
+	}
 	return all
 }
 
 // LatestUserRestore returns when a deleted user was last restored, or the zero time if the journal has no such row.
-func LatestUserRestore(r fsm.Reader) (at time.Time) {
-	r.ScanBack(JournalTable, nil, nil, func(k, v []byte) bool {
-		var row movepb.Rename
-		if fsm.Decode(JournalTable, v, &row); row.To != "" && user.IsAlias(row.From) {
-			at = time.Unix(0, int64(binary.BigEndian.Uint64(k)))
+func LatestUserRestore(r fsm.Reader) time.Time {
+	for position, row := range JournalTable.Range(r).Backward().All() {
+		if row.To != "" && user.IsAlias(row.From) {
+			return time.Unix(0, int64(position))
 		}
-		return at.IsZero()
-	})
-	return at
+	}
+	return time.Time{}
 }
 
 // ReleasePosition returns the position of the latest rename or deletion of a JID if it concerns a peer, and otherwise 0.
@@ -62,25 +62,24 @@ func AcquisitionPosition(r fsm.Reader, peerID, name string) uint64 {
 	return positionIn(r, acquisitions, peerID, name)
 }
 
-func positionIn(r fsm.Reader, index fsm.AnyTable, peerID, name string) uint64 {
-	key, ok := r.Get(index, []byte(name))
-	if !ok {
+func positionIn(r fsm.Reader, index *fsm.Table[string, uint64], peerID, name string) uint64 {
+	position, ok := index.Get(r, name)
+	if !ok || !slices.Contains(JournalTable.Value(r, position).Peers, peerID) {
 		return 0
 	}
-	var row movepb.Rename
-	if fsm.Load(r, JournalTable, key, &row); !slices.Contains(row.Peers, peerID) {
-		return 0
-	}
-	return binary.BigEndian.Uint64(key)
+	return position
 }
 
 // Successors returns a JID and those that its user got by recent renames. A peer may know the user by any of them.
 func Successors(r fsm.Reader, name string) []string {
 	all := []string{name}
 	for len(all) <= maxSuccessors {
-		var row movepb.Rename
-		key, ok := r.Get(successors, []byte(all[len(all)-1]))
-		if !ok || !fsm.Load(r, JournalTable, key, &row) || slices.Contains(all, row.To) {
+		position, renamed := successors.Get(r, all[len(all)-1])
+		if !renamed {
+			break
+		}
+		row, ok := JournalTable.Get(r, position)
+		if !ok || slices.Contains(all, row.To) {
 			break
 		}
 		all = append(all, row.To)
@@ -95,24 +94,22 @@ const nextReleaseReach = 200
 func LaterJIDs(r fsm.Reader, name string, position uint64) []string {
 	all := []string{name}
 	for name != "" && len(all) <= maxSuccessors {
-		key, ok := r.Get(releases, []byte(name))
+		next, ok := releases.Get(r, name)
 		if !ok {
-			key, ok = r.Get(successors, []byte(name)) // before cluster version 6
+			next = successors.Value(r, name) // before cluster version 6
 		}
-		if !ok || binary.BigEndian.Uint64(key) <= position {
+		if next <= position {
 			break
 		}
-		var row movepb.Rename
-		left := nextReleaseReach
-		r.Scan(JournalTable, nil, binary.BigEndian.AppendUint64(nil, position+1), func(k, v []byte) bool {
-			if fsm.Decode(JournalTable, v, &row); row.From == name {
-				key = slices.Clone(k)
+
+		for at, row := range JournalTable.Range(r).After(position).Limit(nextReleaseReach).All() {
+			if row.From == name {
+				next = at
+				break
 			}
-			left--
-			return row.From != name && left > 0
-		})
-		fsm.Load(r, JournalTable, key, &row)
-		name, position, all = row.To, binary.BigEndian.Uint64(key), append(all, row.To)
+		}
+		name, position = JournalTable.Value(r, next).To, next
+		all = append(all, name)
 	}
 	return all
 }
@@ -160,7 +157,7 @@ func peerContacts(tx *fsm.Tx, owner jid.JID, deleted bool) (names []string) {
 
 // journal records a rename or a deletion for the present peers.
 func journal(tx *fsm.Tx, row *movepb.Rename) {
-	for _, id := range fsm.Keys(tx, peering.PeerTable, nil) {
+	for id := range peering.PeerTable.Keys(tx) {
 		row.Peers = append(row.Peers, string(id))
 	}
 	if len(row.Peers) == 0 {
@@ -169,23 +166,21 @@ func journal(tx *fsm.Tx, row *movepb.Rename) {
 	deleted := row.To == ""
 	row.Contacts = peerContacts(tx, jid.MustParse(cmp.Or(row.To, row.From)), deleted)
 	position := uint64(tx.Time().UnixNano())
-	tx.ScanBack(JournalTable, nil, nil, func(k, _ []byte) bool {
-		position = max(position, binary.BigEndian.Uint64(k)+1)
-		return false
-	})
+	if last, _, ok := JournalTable.Range(tx).Backward().First(); ok {
+		position = max(position, last+1)
+	}
 	expire(tx)
-	key := binary.BigEndian.AppendUint64(nil, position)
-	tx.Save(JournalTable, key, row)
+	JournalTable.Put(tx, position, row)
 	if tx.Version() >= user.SinceHandover {
-		tx.Put(releases, []byte(row.From), key)
+		releases.Put(tx, row.From, position)
 		if !deleted {
-			tx.Put(acquisitions, []byte(row.To), key)
+			acquisitions.Put(tx, row.To, position)
 		}
 	}
 	if deleted {
-		tx.Delete(successors, []byte(row.From))
+		successors.Delete(tx, row.From)
 	} else {
-		tx.Put(successors, []byte(row.From), key)
+		successors.Put(tx, row.From, position)
 	}
 	for _, id := range row.Peers {
 		peering.AwaitConfirmation(tx, id, row.From, position, deleted || user.IsReserved(tx, row.From), row.Account) // a restored user must be listed with the rights back
@@ -194,34 +189,28 @@ func journal(tx *fsm.Tx, row *movepb.Rename) {
 
 // expire deletes old rows, up to the first that a peer has not confirmed.
 func expire(tx *fsm.Tx) {
-	oldest, seen := uint64(tx.Time().Add(-Retention).UnixNano()), 0
-	tx.Scan(JournalTable, nil, nil, func(k, v []byte) bool {
-		if seen++; seen > sweep || binary.BigEndian.Uint64(k) >= oldest {
-			return false
-		}
-		var row movepb.Rename
-		fsm.Decode(JournalTable, v, &row)
+	oldest := uint64(tx.Time().Add(-Retention).UnixNano())
+	for position, row := range JournalTable.Range(tx).Before(oldest).Limit(sweep).All() {
 		if slices.ContainsFunc(row.Peers, func(id string) bool { return peering.Unconfirmed(tx, id, row.From) }) {
-			return false
+			return
 		}
-		unindex := func(t fsm.AnyTable, name string) {
-			if latest, _ := tx.Get(t, []byte(name)); slices.Equal(latest, k) {
-				tx.Delete(t, []byte(name))
+
+		unindex := func(t *fsm.Table[string, uint64], name string) {
+			if latest, ok := t.Get(tx, name); ok && latest == position {
+				t.Delete(tx, name)
 			}
 		}
 		unindex(successors, row.From)
 		unindex(releases, row.From)
 		unindex(acquisitions, row.To)
-		tx.Delete(JournalTable, slices.Clone(k))
-		return true
-	})
+		JournalTable.Delete(tx, position)
+	}
 }
 
 // refuseRedate refuses if the journal has a position after now. Peers have stored it.
-func refuseRedate(tx *fsm.Tx, now time.Time) (_ bool, err error) {
-	tx.Scan(JournalTable, nil, binary.BigEndian.AppendUint64(nil, uint64(now.UnixNano())+1), func(_, _ []byte) bool {
-		err = tx.CannotRedate(user.HolderChangeAhead)
-		return false
-	})
-	return false, err
+func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
+	if !JournalTable.Range(tx).After(uint64(now.UnixNano())).Empty() {
+		return false, tx.CannotRedate(user.HolderChangeAhead)
+	}
+	return false, nil
 }

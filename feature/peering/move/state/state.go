@@ -30,9 +30,9 @@ const (
 
 // Tables of this module.
 var (
-	ActiveTable = fsm.NewTable[[]byte, []byte]("move.active", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since)  // user → Move
-	finished    = fsm.NewTable[[]byte, []byte]("move.finished", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(peering.Since) // user → the latest finished Move
-	rosters     = fsm.NewTable[[]byte, []byte]("move.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since) // user → the roster snapshot that an incoming move applied last
+	ActiveTable = fsm.NewTable[string, *Move]("move.active", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since)   // by user
+	finished    = fsm.NewTable[string, *Move]("move.finished", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(peering.Since)  // each user's latest
+	rosters     = fsm.NewTable[string, []byte]("move.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since) // user → the roster snapshot that an incoming move applied last
 )
 
 // Module returns the module of moves and renames.
@@ -113,15 +113,15 @@ func EachActive(r fsm.Reader, fn func(*Move)) { each(r, ActiveTable, fn) }
 // EachFinished calls fn for the finished moves, in order of JID.
 func EachFinished(r fsm.Reader, fn func(*Move)) { each(r, finished, fn) }
 
-func get(r fsm.Reader, t fsm.AnyTable, name string) *Move {
-	if m := new(Move); fsm.Load(r, t, []byte(name), m) {
+func get(r fsm.Reader, t *fsm.Table[string, *Move], name string) *Move {
+	if m, ok := t.Get(r, name); ok {
 		return m
 	}
 	return nil
 }
 
-func each(r fsm.Reader, t fsm.AnyTable, fn func(*Move)) {
-	for _, m := range fsm.Rows[Move](r, t, nil) {
+func each(r fsm.Reader, t *fsm.Table[string, *Move], fn func(*Move)) {
+	for m := range t.Values(r) {
 		fn(m)
 	}
 }
@@ -144,7 +144,7 @@ func start(tx *fsm.Tx, body *Move) error {
 	if m.Incoming {
 		m.Phase, target = Receiving, peering.LocalName(tx)
 	}
-	tx.Save(ActiveTable, []byte(m.User), m)
+	ActiveTable.Put(tx, m.User, m)
 	return user.BeginMove(tx, m.User, target)
 }
 
@@ -176,31 +176,27 @@ func update(tx *fsm.Tx, e *log.Entry, body *movepb.Update) error {
 	if m.Phase == Done || m.Phase == Cancelled {
 		finish(tx, m)
 	} else {
-		tx.Save(ActiveTable, []byte(name), m)
+		ActiveTable.Put(tx, name, m)
 	}
 	return nil
 }
 
 func finish(tx *fsm.Tx, m *Move) {
-	key, movedTo := []byte(m.User), ""
+	movedTo := ""
 	if m.Phase == Done && !m.Incoming {
 		movedTo = m.PeerName
 	}
 	user.EndMove(tx, m.User, movedTo)
-	tx.Delete(ActiveTable, key)
-	tx.Delete(rosters, key)
-	for _, from := range [][]byte{nil, key} {
-		seen := 0
-		tx.Scan(finished, nil, from, func(k, v []byte) bool {
-			var old Move
-			if fsm.Decode(finished, v, &old); tx.Time().Sub(time.Unix(0, old.Advanced)) > Retention {
-				tx.Delete(finished, slices.Clone(k))
+	ActiveTable.Delete(tx, m.User)
+	rosters.Delete(tx, m.User)
+	for _, from := range []string{"", m.User} {
+		for name, old := range finished.Range(tx).From(from).Limit(sweep).All() {
+			if tx.Time().Sub(time.Unix(0, old.Advanced)) > Retention {
+				finished.Delete(tx, name)
 			}
-			seen++
-			return seen < sweep
-		})
+		}
 	}
-	tx.Save(finished, key, m)
+	finished.Put(tx, m.User, m)
 }
 
 func adoptRoster(tx *fsm.Tx, body *movepb.Roster) error {
@@ -208,10 +204,10 @@ func adoptRoster(tx *fsm.Tx, body *movepb.Roster) error {
 		return fault.New(fault.Stale, "move.roster", body.User, "the account is not being received")
 	}
 	peering.SetIdentity(tx, body.User, body.Identity)
-	earlier, _ := tx.Get(rosters, []byte(body.User))
+	earlier := rosters.Value(tx, body.User)
 	if err := roster.Adopt(tx, jid.MustParse(body.User), earlier, body.Snapshot); err != nil {
 		return err
 	}
-	tx.Put(rosters, []byte(body.User), append([]byte{}, body.Snapshot...))
+	rosters.Put(tx, body.User, append([]byte{}, body.Snapshot...))
 	return nil
 }

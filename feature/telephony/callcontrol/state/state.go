@@ -16,10 +16,12 @@ import (
 // maxNumber is the longest line or destination, in bytes.
 const maxNumber = 32
 
-// The tables, keyed by user and line.
+type lineKey struct{ User, Line string }
+
+// The tables.
 var (
-	Forwarding   = fsm.NewTable[[]byte, []byte]("callcontrol.forwarding", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5) // → destination number
-	DoNotDisturb = fsm.NewTable[[]byte, []byte]("callcontrol.dnd", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5)        // → "on"
+	Forwarding   = fsm.NewTable[lineKey, string]("callcontrol.forwarding", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5) // the destination number
+	DoNotDisturb = fsm.NewTable[lineKey, string]("callcontrol.dnd", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(5)        // "on"
 )
 
 // Module returns the module of call control.
@@ -51,10 +53,8 @@ type Settings struct {
 
 // Of returns the settings of a user's line.
 func Of(r fsm.Reader, u jid.JID, line string) Settings {
-	key := fsm.Key(u.Bare().String(), line)
-	number, _ := r.Get(Forwarding, key)
-	_, on := r.Get(DoNotDisturb, key)
-	return Settings{string(number), on}
+	key := lineKey{u.Bare().String(), line}
+	return Settings{Forwarding.Value(r, key), DoNotDisturb.Has(r, key)}
 }
 
 func setForwarding(tx *fsm.Tx, body *callcontrolpb.SetForwarding) error {
@@ -69,25 +69,22 @@ func setDoNotDisturb(tx *fsm.Tx, body *callcontrolpb.SetDoNotDisturb) error {
 	return set(tx, DoNotDisturb, body.User, body.Line, value)
 }
 
-func set(tx *fsm.Tx, t fsm.AnyTable, name, line, value string) error {
+func set(tx *fsm.Tx, t *fsm.Table[lineKey, string], name, line, value string) error {
 	switch {
 	case !user.Exists(tx, name):
 		return fault.New(fault.NotFound, "callcontrol.set", name, "user "+name+" does not exist")
 	case line == "" || len(line) > maxNumber || len(value) > maxNumber:
 		return fault.New(fault.BadRequest, "callcontrol.set", name, "the line is missing, or a number is too long")
 	case value == "":
-		tx.Delete(t, fsm.Key(name, line))
+		t.Delete(tx, lineKey{name, line})
 	default:
-		tx.Put(t, fsm.Key(name, line), []byte(value))
+		t.Put(tx, lineKey{name, line}, value)
 	}
 	return nil
 }
 
 func deleteUser(tx *fsm.Tx, name string) error {
-	for _, t := range []fsm.AnyTable{Forwarding, DoNotDisturb} {
-		for _, key := range fsm.Keys(tx, t, fsm.Prefix(name)) {
-			tx.Delete(t, key)
-		}
-	}
+	Forwarding.DeleteAll(tx, name)
+	DoNotDisturb.DeleteAll(tx, name)
 	return nil
 }

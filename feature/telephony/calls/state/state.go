@@ -9,7 +9,6 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"strings"
 
 	"muster/feature/telephony/calls/state/callspb"
@@ -36,11 +35,19 @@ type (
 	Call  = callspb.Call
 )
 
+// callKey has both bare JIDs in sorted order, and the session ID.
+type callKey struct{ First, Second, ID string }
+
+type indexKey struct {
+	Owner string // a bare JID or a quota
+	Call  callKey
+}
+
 // The tables.
 var (
-	Calls  = fsm.NewTable[[]byte, []byte]("calls.calls", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)   // both bare JIDs in sorted order, session ID → Call
-	byUser = fsm.NewTable[[]byte, []byte]("calls.by-user", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // bare JID or quota, key in Calls → empty
-	Ended  = fsm.NewTable[[]byte, []byte]("calls.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)   // number → Call that is not recorded yet
+	Calls  = fsm.NewTable[callKey, *Call]("calls.calls", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)
+	byUser = fsm.NewTable[indexKey, fsm.None]("calls.by-user", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since)
+	Ended  = fsm.NewTable[uint64, *Call]("calls.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(Since) // by number, until they are recorded
 )
 
 // Module returns the module of the message log.
@@ -76,16 +83,16 @@ func Sides(c *Call, bare string) (own, other *Party) {
 	return c.Callee, c.Caller
 }
 
-func keyOf(e *Event) []byte {
+func keyOf(e *Event) callKey {
 	a, b := Bare(e.From), Bare(e.To)
-	return fsm.Key(min(a, b), max(a, b), e.Id)
+	return callKey{min(a, b), max(a, b), e.Id}
 }
 
 // Get returns the call to which an event belongs; nil if there is none.
 func Get(r fsm.Reader, e *Event) *Call { return load(r, keyOf(e)) }
 
-func load(r fsm.Reader, key []byte) *Call {
-	if c := (&Call{}); fsm.Load(r, Calls, key, c) {
+func load(r fsm.Reader, key callKey) *Call {
+	if c, ok := Calls.Get(r, key); ok {
 		return c
 	}
 	return nil
@@ -93,9 +100,8 @@ func load(r fsm.Reader, key []byte) *Call {
 
 // OpenOf returns the open calls of a bare JID.
 func OpenOf(r fsm.Reader, bare string) (all []*Call) {
-	prefix := fsm.Prefix(bare)
-	for _, key := range fsm.Keys(r, byUser, prefix) {
-		if c := load(r, key[len(prefix):]); c != nil && Open(c) {
+	for key := range byUser.Keys(r, bare) {
+		if c := Calls.Value(r, key.Call); Open(c) {
 			all = append(all, c)
 		}
 	}
@@ -103,37 +109,25 @@ func OpenOf(r fsm.Reader, bare string) (all []*Call) {
 }
 
 // Used returns the number of rows that count against a quota. A quota's name contains a slash, unlike a bare JID.
-func Used(r fsm.Reader, quota string) int { return len(fsm.Keys(r, byUser, fsm.Prefix(quota))) }
-
-// All returns the rows of Calls or Ended.
-func All(r fsm.Reader, t fsm.AnyTable) (all []*Call) {
-	for _, c := range fsm.Rows[Call](r, t, nil) {
-		all = append(all, c)
-	}
-	return all
-}
+func Used(r fsm.Reader, quota string) int { return byUser.Range(r, quota).Count() }
 
 // CountOpen counts the calls in progress. It does not read Ended, which grows while recording fails.
 func CountOpen(r fsm.Reader) (ringing, established int) {
-	var c Call
-	r.Scan(Calls, nil, nil, func(_, v []byte) bool {
-		switch fsm.Decode(Calls, v, &c); {
-		case !Open(&c):
-		case Answered(&c):
+	for c := range Calls.Values(r) {
+		switch {
+		case !Open(c):
+		case Answered(c):
 			established++
 		default:
 			ringing++
 		}
-		return true
-	})
+	}
 	return ringing, established
 }
 
-func indexKeys(c *Call, key []byte) [][]byte {
-	return [][]byte{fsm.Key(Bare(c.Caller), string(key)), fsm.Key(Bare(c.Callee), string(key)), fsm.Key(c.Quota, string(key))}
+func indexKeys(c *Call, key callKey) []indexKey {
+	return []indexKey{{Bare(c.Caller), key}, {Bare(c.Callee), key}, {c.Quota, key}}
 }
-
-func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 func apply(tx *fsm.Tx, entry *log.Entry) error {
 	e := &Event{}
@@ -147,15 +141,15 @@ func apply(tx *fsm.Tx, entry *log.Entry) error {
 	c := load(tx, key)
 	switch {
 	case action == signaling.Dequeue:
-		tx.Delete(Ended, numberKey(e.Number))
+		Ended.Delete(tx, e.Number)
 		return nil
 	case action >= signaling.Abort && c.GetNumber() != e.Number, c == nil && (action == signaling.Update || action >= signaling.Abort):
 		return nil
 	case action == signaling.Delete:
 		if !Open(c) {
-			tx.Delete(Calls, key)
+			Calls.Delete(tx, key)
 			for _, k := range indexKeys(c, key) {
-				tx.Delete(byUser, k)
+				byUser.Delete(tx, k)
 			}
 		}
 		return nil
@@ -167,7 +161,7 @@ func apply(tx *fsm.Tx, entry *log.Entry) error {
 		}
 		c = newCall(tx, e, e.Quota)
 		for _, k := range indexKeys(c, key) {
-			tx.Put(byUser, k, nil)
+			byUser.Add(tx, k)
 		}
 	case c.Offered != 0 && c.Ended != 0:
 		if action != signaling.Initiate || e.Time < c.Ended || c.Initiated && e.Request == c.Request {
@@ -176,9 +170,9 @@ func apply(tx *fsm.Tx, entry *log.Entry) error {
 		c = newCall(tx, e, c.Quota) // the clients went on after all, or reuse the ID
 	}
 	advance(c, e)
-	tx.Save(Calls, key, c)
+	Calls.Put(tx, key, c)
 	if c.Offered != 0 && c.Ended != 0 {
-		tx.Save(Ended, numberKey(c.Number), c)
+		Ended.Put(tx, c.Number, c)
 	}
 	return nil
 }

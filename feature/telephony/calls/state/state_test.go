@@ -34,7 +34,7 @@ func TestReorderedAndRepeatedEvents(t *testing.T) {
 		for _, e := range slices.Repeat(append(events, end), 2) {
 			r.Must(state.Entry(e))
 		}
-		ended := state.All(r.M, state.Ended)
+		ended := slices.Collect(state.Ended.Values(r.M))
 		if len(ended) != 1 || !state.Answered(ended[0]) || state.Bare(ended[0].Caller) != alice || ended[0].Callee.Session != 7 {
 			t.Fatalf("seed %d: %v", seed, ended)
 		}
@@ -44,10 +44,10 @@ func TestReorderedAndRepeatedEvents(t *testing.T) {
 func TestReusedID(t *testing.T) {
 	r, again := newRig(t), event(signaling.Initiate, alice, bob)
 	r.Must(state.Entry(event(signaling.End, bob, alice)), state.Entry(again))
-	first := state.All(r.M, state.Ended)[0]
+	first := slices.Collect(state.Ended.Values(r.M))[0]
 	again.Time, again.Request = 100, "second"
 	r.Must(state.Entry(again), state.Entry(state.ServerEvent(signaling.Abort, first)), state.Entry(state.ServerEvent(signaling.Delete, first)))
-	if open := state.OpenOf(r.M, bob); len(open) != 1 || len(state.All(r.M, state.Ended)) != 1 {
+	if open := state.OpenOf(r.M, bob); len(open) != 1 || len(slices.Collect(state.Ended.Values(r.M))) != 1 {
 		t.Errorf("open calls: %v", open)
 	}
 }
