@@ -14,7 +14,7 @@ import (
 const claimsSince log.ClusterVersion = 7
 
 // forgotten holds the sessions that have ended within the last remember records. endedTable expires its rows.
-var forgotten = fsm.NewTable[[]byte, []byte]("message.forgotten", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched().Since(claimsSince) // session → empty
+var forgotten = fsm.NewTable[uint64, fsm.None]("message.forgotten", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched().Since(claimsSince)
 
 // Claim is a node's request to own a session that a client resumes there.
 type Claim = messagepb.Claim
@@ -34,14 +34,12 @@ func ErrOvertaken(user string) error {
 }
 
 func claim(tx *fsm.Tx, e *log.Entry) error {
-	var (
-		body messagepb.Claim
-		row  messagepb.Session
-	)
+	var body messagepb.Claim
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	if !fsm.Load(tx, Sessions, numberKey(body.Session), &row) || row.User != body.User || subtle.ConstantTimeCompare(row.Key, body.Key) != 1 {
+	row, ok := Sessions.Get(tx, body.Session)
+	if !ok || row.User != body.User || subtle.ConstantTimeCompare(row.Key, body.Key) != 1 {
 		return fault.New(fault.NotFound, "session.claim", body.User, "there is no such session")
 	}
 	switch {
@@ -57,26 +55,21 @@ func claim(tx *fsm.Tx, e *log.Entry) error {
 		return ErrOvertaken(body.User)
 	case body.Local:
 		row.Requested = body.Requested
-		tx.Save(Sessions, numberKey(body.Session), &row)
+		Sessions.Put(tx, body.Session, row)
 		return nil
 	}
 	row.Node, row.Incarnation, row.Requested, row.Time = body.Node, body.Incarnation, body.Requested, tx.Time().UnixNano()
 	row.Claims++
-	tx.Save(Sessions, numberKey(body.Session), &row)
+	Sessions.Put(tx, body.Session, row)
 	p := progressOf(tx, body.Session)
 	p.claims = row.Claims
 	p.save(tx, body.Session)
 	return nil
 }
 
-func isForgotten(r fsm.Reader, session uint64) bool {
-	_, ok := r.Get(forgotten, numberKey(session))
-	return ok
-}
-
 // mayBeForgotten reports whether a session without a record may have had one. Its row in forgotten may have expired if
 // it began long ago.
 func mayBeForgotten(tx *fsm.Tx, s *messagepb.Session) bool {
 	expired := s.Began != 0 && tx.Index() > remember && s.Began < numberAt(tx.Index()-remember, 0)
-	return tx.Version() >= claimsSince && (s.Claims > 0 || expired || isForgotten(tx, s.Id))
+	return tx.Version() >= claimsSince && (s.Claims > 0 || expired || forgotten.Has(tx, s.Id))
 }

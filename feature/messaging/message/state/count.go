@@ -8,15 +8,17 @@ import (
 
 // EachTime calls fn with the time of each stored message from start to before end, imported ones first, until it returns false.
 func EachTime(r fsm.Reader, start, end time.Time, fn func(time.Time) bool) {
-	going := true
-	r.Scan(pastTimes, nil, placeAt(start).key(), func(k, _ []byte) bool {
-		at := time.Unix(0, int64(placeOf(k).at))
+	for key := range pastTimes.Range(r).From(placeAt(start)).Keys() {
+		at := time.Unix(0, int64(key.At))
 		if !at.Before(end) {
-			return false
+			break
 		}
-		going = fn(at)
-		return going
-	})
+		if !fn(at) {
+			return
+		}
+	}
+
+	going := true
 	for n, at, ok := next(r, FirstSince(r, start)); going && ok && at.Before(end); n, at, ok = next(r, n+1) {
 		going = fn(at)
 	}
@@ -30,16 +32,13 @@ func EachSurplus(r fsm.Reader, size uint64, fn func(time.Time) bool) {
 	}
 	var total uint64
 	going := true
-	r.Scan(pastTimes, nil, nil, func(k, owner []byte) bool {
-		at := placeOf(k)
-		if !at.less(placeAt(end)) {
-			return false
+	for at, owner := range pastTimes.Range(r).Before(placeAt(end)).All() {
+		total += pastCost(r, owner, at)
+		going = fn(time.Unix(0, int64(at.At))) && total < size
+		if !going {
+			break
 		}
-		value, _ := r.Get(PastMessages, pastKey(string(owner), at))
-		total += uint64(len(value)) + rowCost
-		going = fn(time.Unix(0, int64(at.at))) && total < size
-		return going
-	})
+	}
 	Weigh(r, func(number, bytes uint64, queued bool) bool {
 		if _, at, ok := next(r, number); going && ok && !queued {
 			total += bytes

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"time"
 
 	"muster/feature/messaging/message/state/messagepb"
@@ -12,7 +11,14 @@ import (
 
 // ErasedLinks remembers the uploaded files that erased messages had, until the files feature has ended them. It is written
 // with the erasure, so a crash loses none.
-var ErasedLinks = fsm.NewTable[[]byte, []byte]("message.erased-links", fsm.Naming(fsm.WithPurge, fsm.Internal)).Since(log.OwnedContent) // download key, sender, recipient → time of the first such message, number of the last erasure
+var ErasedLinks = fsm.NewTable[erasedLinkKey, erasedLinkRow]("message.erased-links", fsm.Naming(fsm.WithPurge, fsm.Internal)).Since(log.OwnedContent)
+
+type erasedLinkKey struct{ File, From, To string } // File is the download key
+
+type erasedLinkRow struct {
+	Sent   uint64 // time of the first such message
+	Erased uint64 // number of the last erasure
+}
 
 // maxErasedLinks is the number of links of one message that are remembered. Its other files stay.
 const maxErasedLinks = 32
@@ -27,11 +33,9 @@ type ErasedLink struct {
 // ErasedLinksByFile returns ErasedLinks by download key.
 func ErasedLinksByFile(r fsm.Reader) map[string][]ErasedLink {
 	all := map[string][]ErasedLink{}
-	r.Scan(ErasedLinks, nil, nil, func(k, v []byte) bool {
-		key := fsm.SplitKey(k)
-		all[key[0]] = append(all[key[0]], ErasedLink{key[1], key[2], time.Unix(0, int64(binary.BigEndian.Uint64(v))), numberOf(v)})
-		return true
-	})
+	for key, row := range ErasedLinks.All(r) {
+		all[key.File] = append(all[key.File], ErasedLink{key.From, key.To, time.Unix(0, int64(row.Sent)), row.Erased})
+	}
 	return all
 }
 
@@ -42,9 +46,7 @@ func ForgetLinksEntry(keys []string) *log.Entry {
 
 func forgetLinks(tx *fsm.Tx, files []string) {
 	for _, file := range files[:min(len(files), MaxSweep)] {
-		for _, key := range fsm.Keys(tx, ErasedLinks, fsm.Prefix(file)) {
-			tx.Delete(ErasedLinks, key)
-		}
+		ErasedLinks.DeleteAll(tx, file)
 	}
 }
 
@@ -56,11 +58,11 @@ func noteErasedLinks(tx *fsm.Tx, from, to string, sent int64, xml []byte) {
 
 	noted := 0
 	for file := range fileid.Linked(xml) {
-		key, first := fsm.Key(file, from, to), uint64(sent)
-		if v, ok := tx.Get(ErasedLinks, key); ok {
-			first = min(first, binary.BigEndian.Uint64(v))
+		key, first := erasedLinkKey{file, from, to}, uint64(sent)
+		if row, ok := ErasedLinks.Get(tx, key); ok {
+			first = min(first, row.Sent)
 		}
-		tx.Put(ErasedLinks, key, binary.BigEndian.AppendUint64(numberKey(first), tx.Number()))
+		ErasedLinks.Put(tx, key, erasedLinkRow{first, tx.Number()})
 
 		noted++
 		if noted == maxErasedLinks {

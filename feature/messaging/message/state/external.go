@@ -17,10 +17,12 @@ import (
 // the purges and renames that it must repeat are journaled.
 
 var (
-	boundary    = fsm.NewTable[[]byte, []byte]("message.boundary", fsm.Impersonal).Since(5)                         // one BoundaryRow, from the first MoveEntry on; and removedKey
-	edits       = fsm.NewTable[[]byte, []byte]("message.edits", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(5) // number → EditRow
-	boundaryKey = []byte("moved")
+	boundary     = fsm.NewTable[string, []byte]("message.boundary", fsm.Impersonal).Since(5)                                     // see boundaryRows and removedTimes
+	edits        = fsm.NewTable[uint64, *messagepb.EditRow]("message.edits", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(5) // by number
+	boundaryRows = boundary.As[string, *messagepb.BoundaryRow]()                                                                 // one at boundaryKey, from the first MoveEntry on
 )
+
+const boundaryKey = "moved"
 
 // Boundary separates the messages that only the external archive has from those on the nodes.
 type Boundary struct {
@@ -30,8 +32,7 @@ type Boundary struct {
 
 // Moved returns the boundary; false if the cluster has never had an external archive.
 func Moved(r fsm.Reader) (Boundary, bool) {
-	var row messagepb.BoundaryRow
-	ok := fsm.Load(r, boundary, boundaryKey, &row)
+	row, ok := boundaryRows.Get(r, boundaryKey)
 	return Boundary{row.Number, time.Unix(0, row.Time).UTC()}, ok
 }
 
@@ -62,48 +63,40 @@ func FloorEntry(number uint64, at time.Time) *log.Entry {
 
 // Floor returns the number that the boundary must reach.
 func Floor(r fsm.Reader) uint64 {
-	var row messagepb.BoundaryRow
-	fsm.Load(r, boundary, boundaryKey, &row)
+	row := boundaryRows.Value(r, boundaryKey)
 	return row.Floor
 }
 
 func move(tx *fsm.Tx, body *messagepb.Move) error {
-	var at messagepb.BoundaryRow
-	fsm.Load(tx, boundary, boundaryKey, &at)
+	at := boundaryRows.Value(tx, boundaryKey)
 	if tx.Version() >= compliance.GuardSince && body.Floor > at.Floor {
 		at.Floor, at.FloorTime = body.Floor, body.FloorTime
 	}
 	before := min(body.Before, compliance.ExportCursor(tx).Next)
-	old, more := numbersBelow(tx, Messages, at.Number, before)
+	old, more := firstKeys(Messages.Range(tx).From(at.Number).Before(before), MaxSweep)
 	for _, n := range old {
-		var row messagepb.MessageRow
-		fsm.Load(tx, Messages, numberKey(n), &row)
-		if at.Number, at.Time = n+1, row.Time; row.KeepSent || row.KeepReceived {
-			unarchive(tx, n, &row)
+		row := Messages.Value(tx, n)
+		at.Number, at.Time = n+1, row.Time
+		if row.KeepSent || row.KeepReceived {
+			unarchive(tx, n, row)
 		}
 	}
 	if !more && at.Number < at.Floor && at.Floor <= before {
 		at.Number, at.Time = at.Floor, max(at.Time, at.FloorTime)
 	}
-	tx.Save(boundary, boundaryKey, &at)
-	applied, moreEdits := numbersBelow(tx, edits, 0, body.EditsBefore)
+	boundaryRows.Put(tx, boundaryKey, at)
+	applied, moreEdits := firstKeys(edits.Range(tx).Before(body.EditsBefore), MaxSweep)
 	for _, n := range applied {
-		tx.Delete(edits, numberKey(n))
+		edits.Delete(tx, n)
 	}
 	tx.SetResult(moreResult(more || moreEdits))
 	return nil
 }
 
-// numbersBelow returns up to MaxSweep keys of a table in [from, before).
-func numbersBelow(r fsm.Reader, t fsm.AnyTable, from, before uint64) (numbers []uint64, more bool) {
-	r.Scan(t, nil, numberKey(from), func(k, _ []byte) bool {
-		n := numberOf(k)
-		if more = n < before && len(numbers) == MaxSweep; n < before && !more {
-			numbers = append(numbers, n)
-		}
-		return n < before && !more
-	})
-	return numbers, more
+// firstKeys returns at most a number of a range's keys, and whether it has more.
+func firstKeys[K, V any](g fsm.Range[K, V], most uint32) (keys []K, more bool) {
+	keys = slices.Collect(g.Limit(int(most) + 1).Keys())
+	return keys[:min(len(keys), int(most))], len(keys) > int(most)
 }
 
 // unarchive takes a message out of both archives. Its row stays while it is in the offline queue.
@@ -120,7 +113,7 @@ func unarchive(tx *fsm.Tx, n uint64, row *messagepb.MessageRow) {
 		return
 	}
 	row.KeepSent, row.KeepReceived = false, false
-	tx.Save(Messages, numberKey(n), row)
+	Messages.Put(tx, n, row)
 	in.only = append(in.only, n)
 	slices.Sort(in.only)
 	in.save(tx, row.To)
@@ -138,19 +131,19 @@ type Edit struct {
 }
 
 func journal(tx *fsm.Tx, row *messagepb.EditRow) {
-	if _, on := tx.Get(boundary, boundaryKey); on {
+	if boundaryRows.Has(tx, boundaryKey) {
 		row.Time = tx.Time().UnixNano()
-		tx.Save(edits, numberKey(tx.Number()), row)
+		edits.Put(tx, tx.Number(), row)
 	}
 }
 
 // EachEdit calls fn for the edits from a number on, in order, until fn returns false.
 func EachEdit(r fsm.Reader, from uint64, fn func(Edit) bool) {
-	r.Scan(edits, nil, numberKey(from), func(k, v []byte) bool {
-		var row messagepb.EditRow
-		fsm.Decode(edits, v, &row)
-		return fn(Edit{numberOf(k), time.Unix(0, row.Time).UTC(), row.Owner, row.Before, row.RenamedTo, Tagging{row.Tag, row.TagDomains}, row.Final})
-	})
+	for n, row := range edits.Range(r).From(from).All() {
+		if !fn(Edit{n, time.Unix(0, row.Time).UTC(), row.Owner, row.Before, row.RenamedTo, Tagging{row.Tag, row.TagDomains}, row.Final}) {
+			return
+		}
+	}
 }
 
 // Archival is a message with its place in the two archives, as the external archive stores it.
@@ -175,18 +168,18 @@ func (a *Archival) Restore() Message {
 
 // EachArchival calls fn for the archived messages from a number on, in order, until fn returns false.
 func EachArchival(r fsm.Reader, from uint64, fn func(*Archival) bool) {
-	r.Scan(Messages, nil, numberKey(from), func(k, v []byte) bool {
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, v, &row)
-		a := &Archival{Message: message(numberOf(k), &row)}
+	for n, row := range Messages.Range(r).From(from).All() {
+		a := &Archival{Message: message(n, row)}
 		if row.KeepSent {
 			a.SenderID = a.ID(a.From)
 		}
 		if row.KeepReceived {
 			a.RecipientID = a.ID(a.To)
 		}
-		return !row.KeepSent && !row.KeepReceived || fn(a)
-	})
+		if (row.KeepSent || row.KeepReceived) && !fn(a) {
+			return
+		}
+	}
 }
 
 // Selection is a part of one owner's moved messages.

@@ -14,7 +14,7 @@ import (
 // A node checks a message's accounts against its control log, which may lag. A fence makes the message log refuse
 // messages that were checked before a JID was released. It is set before the previous holder's last messages are moved
 // or purged, and before the next holder's first one (docs/adr/0018-reused-jids.md).
-var fences = fsm.NewTable[[]byte, []byte]("message.fences", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // user.ReleaseKey → Fence
+var fences = fsm.NewTable[[]byte, *messagepb.Fence]("message.fences", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceHandover) // by user.ReleaseKey
 
 // barrierKey holds the highest index of any fence, from cluster version 7. A message that was checked later needs no lookup.
 var barrierKey = []byte("barrier")
@@ -62,13 +62,10 @@ func Fenced(r fsm.Reader, name string, index uint64) bool {
 
 // fenceOf returns nil if a JID has no fence.
 func fenceOf(r fsm.Reader, name string) *messagepb.Fence {
-	b, ok := r.Get(fences, user.ReleaseKey(name))
-	if !ok {
-		return nil
+	if row, ok := fences.Get(r, user.ReleaseKey(name)); ok {
+		return row
 	}
-	row := new(messagepb.Fence)
-	fsm.Decode(fences, b, row)
-	return row
+	return nil
 }
 
 func refuses(tx *fsm.Tx, f *messagepb.Fence, checked uint64) bool {
@@ -82,19 +79,21 @@ func applyFence(tx *fsm.Tx, body *messagepb.Fence) error {
 
 func setFence(tx *fsm.Tx, f *messagepb.Fence) {
 	if old := fenceOf(tx, f.Name); old.GetIndex() != f.Index && !refuses(tx, old, f.Index) {
-		tx.Save(fences, user.ReleaseKey(f.Name), &messagepb.Fence{Index: f.Index, Number: tx.Number(), Time: tx.Time().UnixNano()})
+		fences.Put(tx, user.ReleaseKey(f.Name), &messagepb.Fence{Index: f.Index, Number: tx.Number(), Time: tx.Time().UnixNano()})
 	}
 	if tx.Version() >= user.SinceAccountIDs && f.Index > barrier(tx) {
-		tx.Save(fences, barrierKey, &messagepb.Fence{Index: f.Index})
+		fences.Put(tx, barrierKey, &messagepb.Fence{Index: f.Index})
 	}
 }
 
 // barrier returns the highest index of any fence. The first call stores it.
 func barrier(tx *fsm.Tx) uint64 {
-	var highest messagepb.Fence
-	if !fsm.Load(tx, fences, barrierKey, &highest) {
-		fsm.AnyRow(tx, fences, func(f *messagepb.Fence) bool { highest.Index = max(highest.Index, f.Index); return false })
-		tx.Save(fences, barrierKey, &highest)
+	highest, ok := fences.Get(tx, barrierKey)
+	if !ok {
+		for f := range fences.Values(tx) {
+			highest.Index = max(highest.Index, f.Index)
+		}
+		fences.Put(tx, barrierKey, highest)
 	}
 	return highest.Index
 }

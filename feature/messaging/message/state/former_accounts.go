@@ -56,13 +56,9 @@ func InFlight(messages fsm.Reader, owner string, deletion, from uint64) (late []
 	}
 	end := FenceNumber(messages, owner, deletion)
 	numbers := slices.DeleteFunc(Queue(messages, owner), func(n uint64) bool { return n < from || n >= end })
-	messages.Scan(archives, fsm.Prefix(owner), archiveKey(owner, from), func(k, _ []byte) bool {
-		if numberOf(k) >= end {
-			return false
-		}
-		numbers = append(numbers, numberOf(k))
-		return true
-	})
+	for key := range archives.Range(messages, owner).From(archiveKey{owner, from}).Before(archiveKey{owner, end}).Keys() {
+		numbers = append(numbers, key.Number)
+	}
 	slices.Sort(numbers)
 	for _, n := range slices.Compact(numbers) {
 		if m, _ := ByNumber(messages, n); m.CheckedBefore(deletion) && !(m.ForPeer && m.To == owner) {

@@ -2,7 +2,6 @@ package state
 
 import (
 	"bytes"
-	"encoding/binary"
 	"time"
 
 	"muster/feature/messaging/message/state/messagepb"
@@ -20,18 +19,23 @@ const (
 
 // Unlike an origin-id, a key outlives its message and detects a retry with other content.
 var (
-	keyTable = fsm.NewTable[[]byte, []byte]("message.keys", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(keysSince)      // key → Idempotency
-	keyOrder = fsm.NewTable[[]byte, []byte]("message.key-order", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(keysSince) // time, key → empty
+	keyTable = fsm.NewTable[[]byte, *Idempotency]("message.keys", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(keysSince)
+	keyOrder = fsm.NewTable[timedKey, fsm.None]("message.key-order", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(keysSince)
 )
+
+type timedKey struct {
+	Time int64
+	Key  []byte
+}
 
 // Idempotency identifies the request of an API client. It is stored by the entry that stores the message.
 type Idempotency = messagepb.Idempotency
 
 // Earlier returns the committed request with the same key, or nil. Fault: Conflict if its content differs.
 func Earlier(r fsm.Reader, request *Idempotency, now time.Time) (*Idempotency, error) {
-	row := new(Idempotency)
+	row, ok := keyTable.Get(r, request.Key)
 	switch {
-	case !fsm.Load(r, keyTable, request.Key, row) || now.Sub(time.Unix(0, row.Time)) > KeyRetention:
+	case !ok || now.Sub(time.Unix(0, row.Time)) > KeyRetention:
 		return nil, nil
 	case !bytes.Equal(row.Digest, request.Digest):
 		return nil, fault.New(fault.Conflict, "message.put", "", "the idempotency key was already used for another message; use a new key")
@@ -41,9 +45,7 @@ func Earlier(r fsm.Reader, request *Idempotency, now time.Time) (*Idempotency, e
 
 // CommittedID returns the stanza ID of the message that was stored under a request's key; "" if there is none.
 func CommittedID(r fsm.Reader, request *Idempotency) string {
-	var row Idempotency
-	fsm.Load(r, keyTable, request.Key, &row)
-	return row.Id
+	return keyTable.Value(r, request.Key).Id
 }
 
 // claimKey returns the earlier request with a key, or else stores this one. An entry that fails stores nothing.
@@ -54,29 +56,23 @@ func claimKey(tx *fsm.Tx, request *Idempotency) (*Idempotency, error) {
 	if earlier, err := Earlier(tx, request, tx.Time()); earlier != nil || err != nil {
 		return earlier, err
 	}
-	orderKey := func(at int64) []byte { return append(numberKey(uint64(at)), request.Key...) }
-	if expired := new(Idempotency); fsm.Load(tx, keyTable, request.Key, expired) {
-		tx.Delete(keyOrder, orderKey(expired.Time))
+	if expired, ok := keyTable.Get(tx, request.Key); ok {
+		keyOrder.Delete(tx, timedKey{expired.Time, request.Key})
 	}
 	pruneKeys(tx)
 	now := tx.Time().UnixNano()
-	tx.Save(keyTable, request.Key, &Idempotency{Digest: request.Digest, Id: request.Id, Time: now, Number: tx.Number()})
-	tx.Put(keyOrder, orderKey(now), nil)
+	keyTable.Put(tx, request.Key, &Idempotency{Digest: request.Digest, Id: request.Id, Time: now, Number: tx.Number()})
+	keyOrder.Add(tx, timedKey{now, request.Key})
 	return nil, nil
 }
 
 func pruneKeys(tx *fsm.Tx) {
 	limit := tx.Time().Add(-KeyRetention).UnixNano()
-	var expired [][]byte
-	tx.Scan(keyOrder, nil, nil, func(k, _ []byte) bool {
-		if int64(binary.BigEndian.Uint64(k)) >= limit {
-			return false
+	for key := range keyOrder.Range(tx).Limit(keysPruned).Keys() {
+		if key.Time >= limit {
+			return
 		}
-		expired = append(expired, bytes.Clone(k))
-		return len(expired) < keysPruned
-	})
-	for _, k := range expired {
-		tx.Delete(keyOrder, k)
-		tx.Delete(keyTable, k[8:])
+		keyOrder.Delete(tx, key)
+		keyTable.Delete(tx, key.Key)
 	}
 }

@@ -4,7 +4,6 @@ import (
 	"testing"
 	"time"
 
-	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/fsmtest"
 	"muster/internal/fault"
@@ -36,7 +35,7 @@ func TestIdempotencyKeys(t *testing.T) {
 	deliver()
 	now = now.Add(KeyRetention + time.Second)
 	send("1", "other", New)
-	if keys, order := len(fsm.Keys(r.M, keyTable, nil)), len(fsm.Keys(r.M, keyOrder, nil)); keys != 1 || order != 1 {
+	if keys, order := keyTable.Range(r.M).Count(), keyOrder.Range(r.M).Count(); keys != 1 || order != 1 {
 		t.Errorf("%d keys and %d index rows remain, want 1", keys, order)
 	}
 	r.Verify()

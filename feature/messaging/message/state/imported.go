@@ -18,11 +18,25 @@ import (
 //
 // Each archive has messages of its own, with the ids that they had there: clients that know one go on behind it.
 var (
-	PastMessages = fsm.NewTable[[]byte, []byte]("message.past", fsm.Naming(fsm.WithMessage, fsm.Exported))       // owner, place → PastRow
-	pastWith     = fsm.NewTable[[]byte, []byte]("message.past-with", fsm.Naming(fsm.WithMessage, fsm.Internal))  // owner, other, place → empty
-	pastIDs      = fsm.NewTable[[]byte, []byte]("message.past-ids", fsm.Naming(fsm.WithMessage, fsm.Internal))   // owner, id → place
-	pastTimes    = fsm.NewTable[[]byte, []byte]("message.past-times", fsm.Naming(fsm.WithMessage, fsm.Internal)) // place → owner
+	PastMessages   = fsm.NewTable[pastKey, *messagepb.PastRow]("message.past", fsm.Naming(fsm.WithMessage, fsm.Exported))
+	pastWith       = fsm.NewTable[pastWithKey, fsm.None]("message.past-with", fsm.Naming(fsm.WithMessage, fsm.Internal))
+	pastIDs        = fsm.NewTable[pastIDKey, place]("message.past-ids", fsm.Naming(fsm.WithMessage, fsm.Internal))
+	pastTimes      = fsm.NewTable[place, string]("message.past-times", fsm.Naming(fsm.WithMessage, fsm.Internal)) // → owner
+	storedPast     = PastMessages.Bytes()
+	storedPastWith = pastWith.Bytes()
 )
+
+type pastKey struct {
+	Owner string
+	Place place
+}
+
+type pastWithKey struct {
+	Owner, Other string
+	Place        place
+}
+
+type pastIDKey struct{ Owner, ID string }
 
 // MaxPastID is how long the id of another server may be, in bytes.
 const MaxPastID = 256
@@ -58,7 +72,7 @@ func PastOf(e *log.Entry) (Message, bool) {
 		return Message{}, false
 	}
 	row := &messagepb.PastRow{Other: body.Other, Sent: body.Sent, Id: body.Id, Xml: body.Xml}
-	return pastMessage(body.Owner, place{at: uint64(max(body.Time, 0)), n: 1}, fsm.Encode(row)), true
+	return pastMessage(body.Owner, place{At: uint64(max(body.Time, 0)), N: 1}, row), true
 }
 
 // AddedPast reports whether the result of a PastEntry says that the archive did not have the message.
@@ -81,24 +95,18 @@ func TrimPastEntry(older time.Time) *log.Entry {
 
 // place is where a message from elsewhere stands: at its time, and there in the order in which such messages came.
 type place struct {
-	at uint64 // Unix nanoseconds
-	n  uint64 // number of the entry, so never 0
+	At uint64 // Unix nanoseconds
+	N  uint64 // number of the entry, so never 0
 }
 
 var endless = place{math.MaxUint64, math.MaxUint64}
 
 // placeAt is before all messages of a time.
-func placeAt(t time.Time) place { return place{at: uint64(max(t.UnixNano(), 0))} }
+func placeAt(t time.Time) place { return place{At: uint64(max(t.UnixNano(), 0))} }
 
-func (p place) key() []byte {
-	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), p.at), p.n)
-}
+func (p place) less(q place) bool { return p.At < q.At || p.At == q.At && p.N < q.N }
 
-func pastKey(owner string, at place) []byte { return append(fsm.Prefix(owner), at.key()...) }
-
-func (p place) less(q place) bool { return p.at < q.at || p.at == q.at && p.n < q.n }
-
-// placeOf reads the place at the end of a key.
+// placeOf reads the place at the end of a stored key.
 func placeOf(key []byte) place {
 	key = key[len(key)-16:]
 	return place{binary.BigEndian.Uint64(key), binary.BigEndian.Uint64(key[8:])}
@@ -112,80 +120,68 @@ func putPast(tx *fsm.Tx, body *messagepb.Past) error {
 	case len(body.Xml) > MaxXML || len(body.Id) > MaxPastID:
 		return refuse(fault.TooLarge, "the message is too large")
 	}
-	byID := fsm.Key(body.Owner, body.Id)
-	if _, known := tx.Get(pastIDs, byID); known {
+	byID := pastIDKey{body.Owner, body.Id}
+	if pastIDs.Has(tx, byID) {
 		tx.SetResult([]byte{0})
 		return nil
 	}
 	at := place{uint64(min(body.Time, tx.Time().UnixNano())), tx.Number()}
-	key := at.key()
-	tx.Insert(PastMessages, pastKey(body.Owner, at), fsm.Encode(&messagepb.PastRow{Other: body.Other, Sent: body.Sent, Id: body.Id, Xml: body.Xml, Written: tx.Time().UnixNano()}))
-	tx.Insert(pastWith, append(fsm.Prefix(body.Owner, body.Other), key...), nil)
-	tx.Insert(pastTimes, key, []byte(body.Owner))
-	tx.Put(pastIDs, byID, key)
+	PastMessages.Insert(tx, pastKey{body.Owner, at}, &messagepb.PastRow{Other: body.Other, Sent: body.Sent, Id: body.Id, Xml: body.Xml, Written: tx.Time().UnixNano()})
+	pastWith.Insert(tx, pastWithKey{body.Owner, body.Other, at}, fsm.None{})
+	pastTimes.Insert(tx, at, body.Owner)
+	pastIDs.Put(tx, byID, at)
 	noteImport(tx, body.Owner)
 	tx.SetResult([]byte{1})
 	return nil
 }
 
 func removePast(tx *fsm.Tx, body *messagepb.PastRemove) error {
-	type row struct {
-		owner string
-		at    place
-	}
-	var gone []row
-	more, most := false, int(min(body.Most, MaxSweep))
-	take := func(owner string, at place) bool {
-		if more = len(gone) == most; !more {
-			gone = append(gone, row{owner, at})
-		}
-		return !more
-	}
+	var gone []pastKey
+	most := int(min(body.Most, MaxSweep))
 	if body.Owner == "" {
-		tx.Scan(pastTimes, nil, nil, func(k, owner []byte) bool {
-			at := placeOf(k)
-			return at.at < uint64(max(body.Older, 0)) && take(string(owner), at)
-		})
-	} else {
-		tx.Scan(PastMessages, fsm.Prefix(body.Owner), nil, func(k, v []byte) bool {
-			at := placeOf(k)
-			if at.n >= body.Before {
-				return true
-			}
-			if body.Since != 0 {
-				var m messagepb.PastRow
-				if fsm.Decode(PastMessages, v, &m); m.Written >= body.Since && m.Written <= tx.Time().UnixNano() { // later: written before a repair of the time
-					return true
-				}
-			}
-			return take(body.Owner, at)
-		})
-	}
-	for _, r := range gone {
-		key := r.at.key()
-		full := pastKey(r.owner, r.at)
-		var m messagepb.PastRow
-		if fsm.Load(tx, PastMessages, full, &m) {
-			tx.Delete(PastMessages, full)
-			noteRemoved(tx, r.at.at)
-			if body.Owner != "" {
-				erased := pastMessage(r.owner, r.at, fsm.Encode(&m))
-				noteErasedLinks(tx, erased.From, erased.To, int64(r.at.at), m.Xml)
-			}
-			tx.Delete(pastWith, append(fsm.Prefix(r.owner, m.Other), key...))
-			tx.Delete(pastIDs, fsm.Key(r.owner, m.Id))
+		for at, owner := range pastTimes.Range(tx).Before(place{At: uint64(max(body.Older, 0))}).Limit(most + 1).All() {
+			gone = append(gone, pastKey{owner, at})
 		}
-		tx.Delete(pastTimes, key)
+	} else {
+		for key, stored := range storedPast.All(tx, body.Owner) {
+			if at := placeOf(key); at.N < body.Before && !writtenSince(tx, stored, body.Since) {
+				gone = append(gone, pastKey{body.Owner, at})
+			}
+			if len(gone) > most {
+				break
+			}
+		}
 	}
-	tx.SetResult(moreResult(more))
+
+	for _, key := range gone[:min(len(gone), most)] {
+		if row, ok := PastMessages.Get(tx, key); ok {
+			PastMessages.Delete(tx, key)
+			noteRemoved(tx, key.Place.At)
+			if body.Owner != "" {
+				erased := pastMessage(key.Owner, key.Place, row)
+				noteErasedLinks(tx, erased.From, erased.To, int64(key.Place.At), row.Xml)
+			}
+			pastWith.Delete(tx, pastWithKey{key.Owner, row.Other, key.Place})
+			pastIDs.Delete(tx, pastIDKey{key.Owner, row.Id})
+		}
+		pastTimes.Delete(tx, key.Place)
+	}
+	tx.SetResult(moreResult(len(gone) > most))
 	return nil
 }
 
+// writtenSince reports whether a stored row of PastMessages was written since a time; false if that is 0.
+func writtenSince(tx *fsm.Tx, stored []byte, since int64) bool {
+	if since == 0 {
+		return false
+	}
+	written := PastMessages.Decode(stored).Written
+	return written >= since && written <= tx.Time().UnixNano() // later: written before a repair of the time
+}
+
 // pastMessage returns the message of a row.
-func pastMessage(owner string, at place, value []byte) Message {
-	var row messagepb.PastRow
-	fsm.Decode(PastMessages, value, &row)
-	m := Message{Time: time.Unix(0, int64(at.at)).UTC(), From: row.Other, To: owner, XML: row.Xml, past: at, pastID: row.Id}
+func pastMessage(owner string, at place, row *messagepb.PastRow) Message {
+	m := Message{Time: time.Unix(0, int64(at.At)).UTC(), From: row.Other, To: owner, XML: row.Xml, past: at, pastID: row.Id}
 	if row.Sent {
 		m.From, m.To = owner, row.Other
 	}
@@ -194,47 +190,45 @@ func pastMessage(owner string, at place, value []byte) Message {
 
 // pastByID returns the message from elsewhere that has that id in owner's archive.
 func pastByID(r fsm.Reader, owner, id string) (Message, bool) {
-	key, ok := r.Get(pastIDs, fsm.Key(owner, id))
-	if !ok || len(key) != 16 {
-		return Message{}, false
-	}
-	value, ok := r.Get(PastMessages, pastKey(owner, placeOf(key)))
+	at, ok := pastIDs.Get(r, pastIDKey{owner, id})
 	if !ok {
 		return Message{}, false
 	}
-	return pastMessage(owner, placeOf(key), value), true
+	row, ok := PastMessages.Get(r, pastKey{owner, at})
+	if !ok {
+		return Message{}, false
+	}
+	return pastMessage(owner, at, row), true
 }
 
 // HasPast reports whether an archive has messages from elsewhere.
-func HasPast(r fsm.Reader, owner string) (has bool) {
-	r.Scan(PastMessages, fsm.Prefix(owner), nil, func(_, _ []byte) bool { has = true; return false })
-	return has
-}
+func HasPast(r fsm.Reader, owner string) bool { return !PastMessages.Range(r, owner).Empty() }
 
 // PastEnds returns the times of the oldest and the newest message from elsewhere; false if there is none.
 func PastEnds(r fsm.Reader) (first, last time.Time, ok bool) {
-	at := func(t *time.Time) func(k, _ []byte) bool {
-		return func(k, _ []byte) bool {
-			*t, ok = time.Unix(0, int64(placeOf(k).at)).UTC(), true
-			return false
-		}
+	if at, _, found := pastTimes.Range(r).First(); found {
+		first, ok = time.Unix(0, int64(at.At)).UTC(), true
 	}
-	r.Scan(pastTimes, nil, nil, at(&first))
-	r.ScanBack(pastTimes, nil, nil, at(&last))
+	if at, _, found := pastTimes.Range(r).Backward().First(); found {
+		last, ok = time.Unix(0, int64(at.At)).UTC(), true
+	}
 	return first, last, ok
 }
 
 // WeighPast is Weigh for the messages from elsewhere that are older than a time. It returns up to when those are that it weighed.
 func WeighPast(r fsm.Reader, older time.Time, most int, enough uint64) (until time.Time, bytes uint64) {
-	end := placeAt(older)
-	r.Scan(pastTimes, nil, nil, func(k, owner []byte) bool {
-		at := placeOf(k)
-		if bytes >= enough || most == 0 || !at.less(end) {
-			return false
+	for at, owner := range pastTimes.Range(r).Before(placeAt(older)).All() {
+		if bytes >= enough || most == 0 {
+			break
 		}
-		value, _ := r.Get(PastMessages, pastKey(string(owner), at))
-		until, bytes, most = time.Unix(0, int64(at.at)+1).UTC(), bytes+uint64(len(value))+rowCost, most-1
-		return true
-	})
+		until = time.Unix(0, int64(at.At)+1).UTC()
+		bytes += pastCost(r, owner, at)
+		most--
+	}
 	return until, bytes
+}
+
+// pastCost is about how many bytes an imported message takes on disk.
+func pastCost(r fsm.Reader, owner string, at place) uint64 {
+	return uint64(len(storedPast.Value(r, PastMessages.EncodeKey(pastKey{owner, at})))) + rowCost
 }

@@ -8,15 +8,17 @@ import (
 	"muster/fsm"
 )
 
-// removedKey is the row of boundary with the time of the oldest message that has left the nodes, in Unix nanoseconds.
-var removedKey = []byte("removed")
+// removedTimes has one row, at removedKey: the time of the oldest message that has left the nodes, in Unix nanoseconds.
+var removedTimes = boundary.As[string, uint64]()
+
+const removedKey = "removed"
 
 func noteRemoved(tx *fsm.Tx, at uint64) {
 	if tx.Version() < compliance.ExtendedSince {
 		return
 	}
-	if oldest, ok := tx.Get(boundary, removedKey); !ok || at < numberOf(oldest) {
-		tx.Put(boundary, removedKey, numberKey(at))
+	if oldest, ok := removedTimes.Get(tx, removedKey); !ok || at < oldest {
+		removedTimes.Put(tx, removedKey, at)
 	}
 }
 
@@ -30,8 +32,8 @@ func Earliest(r fsm.Reader) (time.Time, bool) {
 	if first, _, ok := PastEnds(r); ok {
 		times = append(times, first)
 	}
-	if oldest, ok := r.Get(boundary, removedKey); ok { // last, so that a message that is being removed is seen
-		times = append(times, time.Unix(0, int64(numberOf(oldest))).UTC())
+	if oldest, ok := removedTimes.Get(r, removedKey); ok { // last, so that a message that is being removed is seen
+		times = append(times, time.Unix(0, int64(oldest)).UTC())
 	}
 	if len(times) == 0 {
 		return time.Time{}, false

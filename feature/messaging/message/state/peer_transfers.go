@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"encoding/binary"
 	"slices"
 	"time"
@@ -17,10 +16,10 @@ const peersSince = 5
 
 // transfers lists the messages received from peer clusters. A row outlives its message, which is deleted on delivery
 // if no archive keeps it, because the peer retransmits until it gets an acknowledgement.
-var transfers = fsm.NewTable[[]byte, []byte]("message.transfers", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peersSince) // time at the peer, ID → recipientKey (from cluster version 8), number
+var transfers = fsm.NewTable[transferKey, []byte]("message.transfers", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(peersSince) // → recipientKey (from cluster version 8), number
 
 // transfersTo indexes transfers by recipient, so that they can follow an account to another cluster.
-var transfersTo = fsm.NewTable[[]byte, []byte]("message.transfers-to", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(log.MovedTransfers) // recipientKey, key of transfers → nothing
+var transfersTo = fsm.NewTable[recipientTransferKey, fsm.None]("message.transfers-to", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(log.MovedTransfers)
 
 const (
 	transferRetention = 7 * 24 * time.Hour // well above the default queue deadline of the sending cluster
@@ -30,8 +29,14 @@ const (
 	recipientKeySize = 8
 )
 
-func transferKey(body *messagepb.Put) []byte {
-	return binary.BigEndian.AppendUint64(numberKey(uint64(body.TransferTime)), body.TransferId)
+type transferKey struct {
+	Time int64 // at the peer
+	ID   uint64
+}
+
+type recipientTransferKey struct {
+	Recipient [recipientKeySize]byte
+	Transfer  transferKey
 }
 
 // transferred returns the number of a message that a peer cluster has sent before.
@@ -39,7 +44,7 @@ func transferred(tx *fsm.Tx, body *messagepb.Put) (number uint64, ok bool) {
 	if body.TransferTime == 0 || tx.Version() < peersSince {
 		return 0, false
 	}
-	row, ok := tx.Get(transfers, transferKey(body))
+	row, ok := transfers.Get(tx, transferKey{body.TransferTime, body.TransferId})
 	if !ok {
 		return 0, false
 	}
@@ -53,20 +58,23 @@ func noteTransfer(tx *fsm.Tx, body *messagepb.Put, number uint64) {
 	if body.TransferId%pruneEvery == 0 {
 		pruneTransfers(tx)
 	}
+	key := transferKey{body.TransferTime, body.TransferId}
 	if tx.Version() < log.MovedTransfers {
-		tx.Insert(transfers, transferKey(body), numberKey(number))
+		transfers.Insert(tx, key, binary.BigEndian.AppendUint64(nil, number))
 		return
 	}
-	insertTransfer(tx, body.To, Transfer{transferKey(body), number})
+	insertTransfer(tx, body.To, key, number)
 }
 
 // recipientKey is a hash, because the rows outlive a deleted account.
-func recipientKey(name string) []byte { return user.ReleaseKey(name)[:recipientKeySize] }
+func recipientKey(name string) [recipientKeySize]byte {
+	return [recipientKeySize]byte(user.ReleaseKey(name))
+}
 
-func insertTransfer(tx *fsm.Tx, recipient string, t Transfer) {
+func insertTransfer(tx *fsm.Tx, recipient string, key transferKey, number uint64) {
 	to := recipientKey(recipient)
-	tx.Insert(transfers, t.ID, slices.Concat(to, numberKey(t.Number)))
-	tx.Insert(transfersTo, slices.Concat(to, t.ID), nil)
+	transfers.Insert(tx, key, binary.BigEndian.AppendUint64(to[:], number))
+	transfersTo.Insert(tx, recipientTransferKey{to, key}, fsm.None{})
 }
 
 // Transfer is a message that its sending cluster may retransmit.
@@ -77,15 +85,9 @@ type Transfer struct {
 
 // TransfersTo returns the transfers that were stored for a recipient, oldest first.
 func TransfersTo(r fsm.Reader, recipient string) (all []Transfer) {
-	var ids [][]byte
-	r.Scan(transfersTo, recipientKey(recipient), nil, func(k, _ []byte) bool {
-		ids = append(ids, bytes.Clone(k[recipientKeySize:]))
-		return true
-	})
-
-	for _, id := range ids {
-		if row, ok := r.Get(transfers, id); ok {
-			all = append(all, Transfer{id, numberOf(row)})
+	for _, key := range slices.Collect(transfersTo.Range(r).Under(recipientKey(recipient)).Keys()) {
+		if row, ok := transfers.Get(r, key.Transfer); ok {
+			all = append(all, Transfer{transfers.EncodeKey(key.Transfer), numberOf(row)})
 		}
 	}
 	return all
@@ -103,8 +105,8 @@ func adoptTransfers(tx *fsm.Tx, body *messagepb.Transfers) error {
 		if len(id) != transferKeySize {
 			continue // it can match no message
 		}
-		if _, known := tx.Get(transfers, id); !known {
-			insertTransfer(tx, body.Recipient, Transfer{ID: id})
+		if key := transfers.DecodeKey(id); !transfers.Has(tx, key) {
+			insertTransfer(tx, body.Recipient, key, 0)
 		}
 	}
 	return nil
@@ -114,27 +116,23 @@ func adoptTransfers(tx *fsm.Tx, body *messagepb.Transfers) error {
 func renameTransfers(tx *fsm.Tx, from, to string) {
 	before, after := recipientKey(from), recipientKey(to)
 	for _, t := range TransfersTo(tx, from) {
-		tx.Delete(transfersTo, slices.Concat(before, t.ID))
-		tx.Insert(transfersTo, slices.Concat(after, t.ID), nil)
-		tx.Put(transfers, t.ID, slices.Concat(after, numberKey(t.Number)))
+		key := transfers.DecodeKey(t.ID)
+		transfersTo.Delete(tx, recipientTransferKey{before, key})
+		transfersTo.Insert(tx, recipientTransferKey{after, key}, fsm.None{})
+		transfers.Put(tx, key, binary.BigEndian.AppendUint64(after[:], t.Number))
 	}
 }
 
 func pruneTransfers(tx *fsm.Tx) {
 	limit := tx.Time().Add(-transferRetention).UnixNano()
-	var old [][]byte
-	tx.Scan(transfers, nil, nil, func(k, _ []byte) bool {
-		if int64(binary.BigEndian.Uint64(k)) >= limit {
-			return false
+	for key, row := range transfers.Range(tx).Limit(MaxSweep).All() {
+		if key.Time >= limit {
+			return
 		}
-		old = append(old, bytes.Clone(k))
-		return len(old) < MaxSweep
-	})
-	for _, k := range old {
-		if row, _ := tx.Get(transfers, k); len(row) > recipientKeySize {
-			tx.Delete(transfersTo, slices.Concat(row[:recipientKeySize], k))
+		if len(row) > recipientKeySize {
+			transfersTo.Delete(tx, recipientTransferKey{[recipientKeySize]byte(row), key})
 		}
-		tx.Delete(transfers, k)
+		transfers.Delete(tx, key)
 	}
 }
 

@@ -148,7 +148,7 @@ func (s *source) narrowed(part span, after, before string) (span, error) {
 func (s *source) after(part span, m *Message) span {
 	lo, old := m.Number+1, placeAt(m.Time.Add(1))
 	if m.Number == 0 {
-		lo, old = s.numberAfterImported(m), place{m.past.at, m.past.n + 1}
+		lo, old = s.numberAfterImported(m), place{m.past.At, m.past.N + 1}
 	}
 	if part.lo = max(part.lo, lo); part.old.less(old) {
 		part.old = old
@@ -185,7 +185,7 @@ func (m *Message) Compare(other *Message) int {
 	if m.Number != 0 && other.Number != 0 {
 		return cmp.Compare(m.Number, other.Number)
 	}
-	return cmp.Or(m.Time.Compare(other.Time), cmp.Compare(m.Number, other.Number), cmp.Compare(m.past.n, other.past.n))
+	return cmp.Or(m.Time.Compare(other.Time), cmp.Compare(m.Number, other.Number), cmp.Compare(m.past.N, other.past.N))
 }
 
 func (s *source) find(id string) (Message, error) {
@@ -209,8 +209,7 @@ func (s *source) walk(part span, back bool, fn func(m *Message) bool) {
 	}
 	pull, stop := iter.Pull(func(yield func(*Message) bool) {
 		s.scanImportedCandidates(part, back, func(at place) bool {
-			value, _ := s.r.Get(PastMessages, pastKey(s.q.Owner, at))
-			m := pastMessage(s.q.Owner, at, value)
+			m := pastMessage(s.q.Owner, at, PastMessages.Value(s.r, pastKey{s.q.Owner, at}))
 			return yield(&m)
 		})
 	})
@@ -236,27 +235,28 @@ func (s *source) scan(part span, back bool, fn func(n uint64) bool) {
 	if part.lo >= part.hi {
 		return
 	}
-	table, prefix := archives, fsm.Prefix(s.q.Owner)
-	if s.q.With != "" {
-		table, prefix = withTable, fsm.Prefix(s.q.Owner, s.q.With)
-	}
-	key := func(n uint64) []byte { return append(slices.Clip(prefix), numberKey(n)...) }
-	visit := func(k, v []byte) bool {
-		switch n := numberOf(k); {
-		case n < part.lo || n >= part.hi:
-			return false
-		case s.retractions && isPlain(v):
-			return true
-		default:
-			return fn(n)
-		}
+	var index fsm.Range[[]byte, []byte]
+	if owner, with := s.q.Owner, s.q.With; with == "" {
+		index = storedRange(storedArchives.Range(s.r, owner), archives, archiveKey{owner, part.lo}, archiveKey{owner, part.hi}, back)
+	} else {
+		index = storedRange(storedWith.Range(s.r, owner, with), withTable, withKey{owner, with, part.lo}, withKey{owner, with, part.hi}, back)
 	}
 
-	if back {
-		s.r.ScanBack(table, prefix, key(part.hi), visit)
-	} else {
-		s.r.Scan(table, prefix, key(part.lo), visit)
+	for key, value := range index.All() {
+		skipped := s.retractions && isPlain(value)
+		if !skipped && !fn(numberOf(key)) {
+			return
+		}
 	}
+}
+
+// storedRange narrows a range of the stored rows of t to the keys in [from, before).
+func storedRange[K, V any](g fsm.Range[[]byte, []byte], t *fsm.Table[K, V], from, before K, back bool) fsm.Range[[]byte, []byte] {
+	g = g.From(t.EncodeKey(from)).Before(t.EncodeKey(before))
+	if back {
+		return g.Backward()
+	}
+	return g
 }
 
 // scanPast calls fn for the places of the messages from another server in a span.
@@ -264,21 +264,18 @@ func (s *source) scanPast(part span, back bool, fn func(at place) bool) {
 	if !part.old.less(part.end) {
 		return
 	}
-	table, prefix := PastMessages, fsm.Prefix(s.q.Owner)
-	if s.q.With != "" {
-		table, prefix = pastWith, fsm.Prefix(s.q.Owner, s.q.With)
+	var index fsm.Range[[]byte, []byte]
+	if owner, with := s.q.Owner, s.q.With; with == "" {
+		index = storedRange(storedPast.Range(s.r, owner), PastMessages, pastKey{owner, part.old}, pastKey{owner, part.end}, back)
+	} else {
+		index = storedRange(storedPastWith.Range(s.r, owner, with), pastWith, pastWithKey{owner, with, part.old}, pastWithKey{owner, with, part.end}, back)
 	}
-	if back {
-		s.r.ScanBack(table, prefix, append(slices.Clip(prefix), part.end.key()...), func(k, _ []byte) bool {
-			at := placeOf(k)
-			return !at.less(part.old) && fn(at)
-		})
-		return
+
+	for key := range index.Keys() {
+		if !fn(placeOf(key)) {
+			return
+		}
 	}
-	s.r.Scan(table, prefix, append(slices.Clip(prefix), part.old.key()...), func(k, _ []byte) bool {
-		at := placeOf(k)
-		return at.less(part.end) && fn(at)
-	})
 }
 
 func (s *source) walkListed(part span, back bool, fn func(m *Message) bool) {

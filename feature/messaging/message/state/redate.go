@@ -43,7 +43,7 @@ func redate(tx *fsm.Tx, now time.Time) (more bool, err error) {
 	if redateMessages(tx, now) || redatePast(tx, now) || redateKeys(tx, now) || redateSessions(tx, now) {
 		return true, nil
 	}
-	fsm.UpdateRows(tx, fences, func(f *messagepb.Fence) bool { return fsm.Lower(now.UnixNano(), &f.Time) })
+	fences.Range(tx).Update(tx, func(f *messagepb.Fence) bool { return fsm.Lower(now.UnixNano(), &f.Time) })
 	return false, nil
 }
 
@@ -52,8 +52,7 @@ func refuseRedate(tx *fsm.Tx, now time.Time) error {
 	firstRecord := uint64(math.MaxUint64)
 	compliance.EachPostdated(tx, now, func(r *compliance.Record) bool { firstRecord = r.Number; return false })
 	newest, _ := Newest(tx)
-	var moved messagepb.BoundaryRow
-	fsm.Load(tx, boundary, boundaryKey, &moved)
+	moved := boundaryRows.Value(tx, boundaryKey)
 	exporting := compliance.ExportCursor(tx).Target != "" // its cursor lags, so any row may be there already
 	j, limit := compliance.JournalOf(tx), now.UnixNano()
 	for _, r := range j.Refused {
@@ -61,11 +60,11 @@ func refuseRedate(tx *fsm.Tx, now time.Time) error {
 	}
 	switch {
 	case max(moved.Time, moved.FloorTime) > limit,
-		exporting && (newest.Time.After(now) || firstRecord != math.MaxUint64 || fsm.AnyRow(tx, edits, func(e *messagepb.EditRow) bool { return e.Time > limit })):
+		exporting && (newest.Time.After(now) || firstRecord != math.MaxUint64 || edits.Range(tx).Any(func(e *messagepb.EditRow) bool { return e.Time > limit })):
 		return tx.CannotRedate(exportedAhead)
 	case j.End > firstRecord: // conversations are identified by their day
 		return tx.CannotRedate(journaledAhead)
-	case fsm.AnyRow(tx, renames, func(r *messagepb.RenameRow) bool { return r.Time > limit }):
+	case renames.Range(tx).Any(func(r *messagepb.RenameRow) bool { return r.Time > limit }):
 		return tx.CannotRedate(user.HolderChangeAhead)
 	}
 	return nil
@@ -87,20 +86,15 @@ func redateMessages(tx *fsm.Tx, now time.Time) (more bool) {
 		}
 		return !ofRecords.more
 	})
-	tx.Scan(Messages, nil, numberKey(FirstSince(tx, now.Add(1))), func(k, v []byte) bool {
-		if numberOf(k) >= recordsEnd {
-			return false
+	for n, stored := range storedMessages.Range(tx).From(FirstSince(tx, now.Add(1))).Before(recordsEnd).All() {
+		if !ofMessages.take(len(stored)) {
+			messageEnd = n
+			break
 		}
-		if !ofMessages.take(len(v)) {
-			messageEnd = numberOf(k)
-			return false
-		}
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, v, &row)
+		row := Messages.Decode(stored)
 		row.Time = min(row.Time, now.UnixNano())
-		tx.Save(Messages, k, &row)
-		return true
-	})
+		Messages.Put(tx, n, row)
+	}
 	for _, r := range records {
 		if r.Number < messageEnd {
 			compliance.Redate(tx, r, recordTime(tx, r, now))
@@ -121,47 +115,44 @@ func recordTime(tx *fsm.Tx, r *compliance.Record, now time.Time) time.Time {
 
 func redatePast(tx *fsm.Tx, now time.Time) (more bool) {
 	var b budget
-	tx.Scan(pastTimes, nil, placeAt(now.Add(1)).key(), func(k, v []byte) bool {
-		owner, from := string(v), placeOf(k)
-		var row messagepb.PastRow
-		if fsm.Load(tx, PastMessages, pastKey(owner, from), &row); !b.take(len(row.Xml)) {
-			return false
+	for from, owner := range pastTimes.Range(tx).From(placeAt(now.Add(1))).All() {
+		row := PastMessages.Value(tx, pastKey{owner, from})
+		if !b.take(len(row.Xml)) {
+			break
 		}
-		to, with := place{uint64(now.UnixNano()), from.n}, fsm.Prefix(owner, row.Other)
-		tx.Delete(PastMessages, pastKey(owner, from))
-		tx.Delete(pastWith, append(with, from.key()...))
-		tx.Delete(pastTimes, from.key())
-		tx.Save(PastMessages, pastKey(owner, to), &row)
+
+		to := place{uint64(now.UnixNano()), from.N}
+		PastMessages.Delete(tx, pastKey{owner, from})
+		pastWith.Delete(tx, pastWithKey{owner, row.Other, from})
+		pastTimes.Delete(tx, from)
+		PastMessages.Put(tx, pastKey{owner, to}, row)
 		noteImport(tx, owner)
-		tx.Put(pastWith, append(with, to.key()...), nil)
-		tx.Put(pastTimes, to.key(), []byte(owner))
-		tx.Put(pastIDs, fsm.Key(owner, row.Id), to.key())
-		return true
-	})
+		pastWith.Add(tx, pastWithKey{owner, row.Other, to})
+		pastTimes.Put(tx, to, owner)
+		pastIDs.Put(tx, pastIDKey{owner, row.Id}, to)
+	}
 	return b.more
 }
 
 // redateKeys has idempotency keys expire in time, because a client may use them again after KeyRetention.
 func redateKeys(tx *fsm.Tx, now time.Time) (more bool) {
 	var b budget
-	tx.Scan(keyOrder, nil, numberKey(uint64(now.UnixNano())+1), func(k, _ []byte) bool {
+	for key := range keyOrder.Range(tx).From(timedKey{Time: now.UnixNano() + 1}).Keys() {
 		if !b.take(0) {
-			return false
+			break
 		}
-		var row Idempotency
-		fsm.Load(tx, keyTable, k[8:], &row)
+		row := keyTable.Value(tx, key.Key)
 		row.Time = now.UnixNano()
-		tx.Save(keyTable, k[8:], &row)
-		tx.Delete(keyOrder, k)
-		tx.Put(keyOrder, append(numberKey(uint64(row.Time)), k[8:]...), nil)
-		return true
-	})
+		keyTable.Put(tx, key.Key, row)
+		keyOrder.Delete(tx, key)
+		keyOrder.Add(tx, timedKey{row.Time, key.Key})
+	}
 	return b.more
 }
 
 // redateSessions lets the sessions of a failed node expire (Lost).
 func redateSessions(tx *fsm.Tx, now time.Time) (more bool) {
 	var b budget
-	fsm.UpdateRows(tx, Sessions, func(s *messagepb.Session) bool { return fsm.Lower(now.UnixNano(), &s.Time) && b.take(len(s.Presence)) })
+	Sessions.Range(tx).Update(tx, func(s *messagepb.Session) bool { return fsm.Lower(now.UnixNano(), &s.Time) && b.take(len(s.Presence)) })
 	return b.more
 }

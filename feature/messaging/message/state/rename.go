@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"fmt"
 	"slices"
 
@@ -17,10 +16,8 @@ import (
 // A rename rewrites messages one by one, each with all its references, so every state in between is consistent.
 // Numbers, times and archive IDs stay the same.
 
-var (
-	renames    = fsm.NewTable[[]byte, []byte]("message.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceRename) // one RenameRow
-	renamesKey = []byte("last")
-)
+var renames = fsm.NewTable[string, *messagepb.RenameRow]("message.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceRename) // one row
+const renamesKey = "last"
 
 // renameBytes bounds the stanzas that one entry rewrites, beside MaxSweep.
 const renameBytes = 2 << 20
@@ -52,35 +49,17 @@ func renameBody(r user.Rename, owner string) *messagepb.Rename {
 }
 
 // Rewritten returns a number that changes whenever a rename rewrites messages, for caches of their JIDs.
-func Rewritten(r fsm.Reader) uint64 {
-	var row messagepb.RenameRow
-	fsm.Load(r, renames, renamesKey, &row)
-	return row.Index
-}
+func Rewritten(r fsm.Reader) uint64 { return renames.Value(r, renamesKey).Index }
 
 // Correspondents returns the JIDs with which an owner has archived messages. It costs one lookup for each.
 func Correspondents(r fsm.Reader, owner string) (all []string) {
-	prefix := fsm.Prefix(owner)
-	for _, t := range []fsm.AnyTable{withTable, pastWith} {
-		for from := prefix; from != nil; {
-			start := from
-			from = nil
-			r.Scan(t, prefix, start, func(k, _ []byte) bool {
-				other, _, _ := bytes.Cut(k[len(prefix):], []byte{0})
-				all, from = append(all, string(other)), slices.Concat(prefix, other, []byte{1})
-				return false
-			})
-		}
-	}
-	return all
+	all = slices.Collect(names(storedWith.Range(r, owner), len(owner)+1, nil))
+	return slices.AppendSeq(all, names(storedPastWith.Range(r, owner), len(owner)+1, nil))
 }
 
 // HasWith reports whether an owner has archived messages with a JID.
-func HasWith(r fsm.Reader, owner, other string) (has bool) {
-	for _, t := range []fsm.AnyTable{withTable, pastWith} {
-		r.Scan(t, fsm.Prefix(owner, other), nil, func(_, _ []byte) bool { has = true; return false })
-	}
-	return has
+func HasWith(r fsm.Reader, owner, other string) bool {
+	return !withTable.Range(r, owner, other).Empty() || !pastWith.Range(r, owner, other).Empty()
 }
 
 // rewriter is one entry of a rename.
@@ -99,8 +78,7 @@ func rename(tx *fsm.Tx, body *messagepb.Rename) error {
 	if body.From == "" || body.To == "" || body.Owner == "" || body.From == body.To || slices.Contains([]byte(body.From+body.To+body.Owner), 0) {
 		return fault.New(fault.BadRequest, "message.rename", body.From, "a rename requires two different JIDs and an owner")
 	}
-	var last messagepb.RenameRow
-	fsm.Load(tx, renames, renamesKey, &last)
+	last := renames.Value(tx, renamesKey)
 	if body.Time > last.Time {
 		last.Finished = nil
 	}
@@ -122,10 +100,11 @@ func rename(tx *fsm.Tx, body *messagepb.Rename) error {
 	default:
 		w.rewriteNext(body.Owner)
 	}
-	if last.Time = body.Time; w.rows > 0 {
+	last.Time = body.Time
+	if w.rows > 0 {
 		last.Index = tx.Index()
 	}
-	tx.Save(renames, renamesKey, &last)
+	renames.Put(tx, renamesKey, last)
 	if body.Owner == body.From && !w.full() {
 		journal(tx, &messagepb.EditRow{Owner: body.From, RenamedTo: body.To, Tag: w.tagging.Tag, TagDomains: w.tagging.Domains})
 	}
@@ -134,27 +113,27 @@ func rename(tx *fsm.Tx, body *messagepb.Rename) error {
 }
 
 func (w *rewriter) rewriteNext(owner string) {
-	index, pastIndex, prefix := withTable, pastWith, fsm.Prefix(owner, w.from)
+	index, pastIndex := storedWith.Range(w.tx, owner, w.from), storedPastWith.Range(w.tx, owner, w.from)
 	if owner == w.from {
-		index, pastIndex, prefix = archives, PastMessages, fsm.Prefix(owner)
+		index, pastIndex = storedArchives.Range(w.tx, owner), storedPast.Range(w.tx, owner)
 		for _, n := range Queue(w.tx, owner) { // oldest first, the order of delivery
 			if !w.full() {
 				w.rewrite(n)
 			}
 		}
 	}
-	w.tx.ScanBack(index, prefix, nil, func(k, _ []byte) bool {
-		if !w.full() {
-			w.rewrite(numberOf(k))
+	for key := range index.Backward().Keys() {
+		if w.full() {
+			break
 		}
-		return !w.full()
-	})
-	w.tx.ScanBack(pastIndex, prefix, nil, func(k, _ []byte) bool {
-		if !w.full() {
-			w.rewritePast(owner, placeOf(k))
+		w.rewrite(numberOf(key))
+	}
+	for key := range pastIndex.Backward().Keys() {
+		if w.full() {
+			break
 		}
-		return !w.full()
-	})
+		w.rewritePast(owner, placeOf(key))
+	}
 	w.moveQueued()
 }
 
@@ -169,8 +148,8 @@ func (w *rewriter) rewriteQueued(numbers []uint64) {
 
 func (w *rewriter) rewrite(n uint64) {
 	tx := w.tx
-	var row messagepb.MessageRow
-	if !fsm.Load(tx, Messages, numberKey(n), &row) {
+	row, ok := Messages.Get(tx, n)
+	if !ok {
 		return
 	}
 	w.rows, w.bytes = w.rows+1, w.bytes+len(row.Xml)
@@ -181,7 +160,7 @@ func (w *rewriter) rewrite(n uint64) {
 		unfile(tx, row.To, row.From, n)
 	}
 	if row.From == w.from {
-		discard(tx, n, &row) // for its origin-id, which must not suppress a message of the JID's next holder
+		discard(tx, n, row) // for its origin-id, which must not suppress a message of the JID's next holder
 		row.From, row.Origin, row.Xml = w.to, 0, w.tagging.apply(row.Xml, row.To)
 		if tx.Version() >= user.SinceAccountIDs {
 			row.Checked = 0 // it concerned the old JID
@@ -194,11 +173,11 @@ func (w *rewriter) rewrite(n uint64) {
 		row.To, w.moved = w.to, append(w.moved, n)
 	}
 	row.Xml = user.RenameInStanza(row.Xml, w.from, w.to)
-	tx.Save(Messages, numberKey(n), &row)
+	Messages.Put(tx, n, row)
 	m := markOf(tx, row.Xml)
 	refile := func(owner, other string, d Direction) { // not Insert: the rows may exist in the store
-		tx.Put(archives, archiveKey(owner, n), m.after(d))
-		tx.Put(withTable, withKey(owner, other, n), m)
+		archives.Put(tx, archiveKey{owner, n}, m.after(d))
+		withTable.Put(tx, withKey{owner, other, n}, m)
 	}
 	if row.KeepSent {
 		refile(row.From, row.To, Sent)
@@ -231,14 +210,14 @@ func (w *rewriter) moveQueued() {
 // rewritePast rewrites an imported message, of which each archive has its own copy.
 func (w *rewriter) rewritePast(owner string, at place) {
 	tx := w.tx
-	var row messagepb.PastRow
-	if !fsm.Load(tx, PastMessages, pastKey(owner, at), &row) {
+	row, ok := PastMessages.Get(tx, pastKey{owner, at})
+	if !ok {
 		return
 	}
 	w.rows, w.bytes = w.rows+1, w.bytes+len(row.Xml)
-	tx.Delete(PastMessages, pastKey(owner, at))
-	tx.Delete(pastWith, append(fsm.Prefix(owner, row.Other), at.key()...))
-	tx.Delete(pastIDs, fsm.Key(owner, row.Id))
+	PastMessages.Delete(tx, pastKey{owner, at})
+	pastWith.Delete(tx, pastWithKey{owner, row.Other, at})
+	pastIDs.Delete(tx, pastIDKey{owner, row.Id})
 	sender, recipient := row.Other, owner
 	if row.Sent {
 		sender, recipient = recipient, sender
@@ -248,9 +227,9 @@ func (w *rewriter) rewritePast(owner string, at place) {
 	}
 	owner, row.Other = user.RenameJID(owner, w.from, w.to), user.RenameJID(row.Other, w.from, w.to)
 	row.Xml = user.RenameInStanza(row.Xml, w.from, w.to)
-	tx.Save(PastMessages, pastKey(owner, at), &row)
+	PastMessages.Put(tx, pastKey{owner, at}, row)
 	noteImport(tx, owner)
-	tx.Put(pastWith, append(fsm.Prefix(owner, row.Other), at.key()...), nil)
-	tx.Put(pastIDs, fsm.Key(owner, row.Id), at.key())
-	tx.Put(pastTimes, at.key(), []byte(owner))
+	pastWith.Add(tx, pastWithKey{owner, row.Other, at})
+	pastIDs.Put(tx, pastIDKey{owner, row.Id}, at)
+	pastTimes.Put(tx, at, owner)
 }

@@ -2,15 +2,14 @@ package state
 
 import (
 	"bytes"
-	"slices"
+	"iter"
 
-	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm"
 )
 
 // Place is how far a scan of all stored messages has come. The zero Place is the beginning.
 type Place struct {
-	imported []byte // key of the next imported message
+	imported pastKey // of the last imported message
 	number   uint64
 }
 
@@ -20,20 +19,36 @@ func PlaceAt(number uint64) Place { return Place{number: number} }
 // EachStored calls fn for all messages on this node from a place on, the imported ones first, until it returns false.
 // It returns the place behind the last call, and whether fn ended the scan.
 func EachStored(r fsm.Reader, from Place, fn func(*Message) bool) (next Place, stopped bool) {
-	r.Scan(PastMessages, nil, from.imported, func(k, v []byte) bool {
-		m := pastMessage(string(k[:bytes.IndexByte(k, 0)]), placeOf(k), v)
-		from.imported, stopped = slices.Concat(k, []byte{0}), !fn(&m)
-		return !stopped
-	})
-	if stopped {
-		return from, true
+	for key, row := range PastMessages.Range(r).After(from.imported).All() {
+		from.imported = key
+		if !fn(new(pastMessage(key.Owner, key.Place, row))) {
+			return from, true
+		}
 	}
-	r.Scan(Messages, nil, numberKey(from.number), func(k, v []byte) bool {
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, v, &row)
-		m := message(numberOf(k), &row)
-		from.number, stopped = m.Number+1, !fn(&m)
-		return !stopped
-	})
-	return from, stopped
+
+	for n, row := range Messages.Range(r).From(from.number).All() {
+		from.number = n + 1
+		if !fn(new(message(n, row))) {
+			return from, true
+		}
+	}
+	return from, false
+}
+
+// names yields the distinct names at an offset in a range's stored keys, from a key on. It costs one lookup for each.
+func names(g fsm.Range[[]byte, []byte], offset int, from []byte) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for {
+			key, _, ok := g.From(from).First()
+			if !ok {
+				return
+			}
+
+			name, _, _ := bytes.Cut(key[offset:], []byte{0})
+			if !yield(string(name)) {
+				return
+			}
+			from = append(key[:offset+len(name)], 1) // behind all keys with that name
+		}
+	}
 }

@@ -1,9 +1,7 @@
 package state
 
 import (
-	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"fmt"
 	"iter"
 	"slices"
@@ -23,7 +21,7 @@ const ImportedIndexDir = "search/imported"
 // imports maps a group of owners, and anyOwner, to the number of the last entry that gave an imported message a place.
 // A group is two bytes of a hash, so that the table is bounded and names no user.
 var (
-	imports  = fsm.NewTable[[]byte, []byte]("message.imports", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
+	imports  = fsm.NewTable[[]byte, uint64]("message.imports", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
 	anyOwner = []byte("any")
 )
 
@@ -35,8 +33,8 @@ func ownerHash(owner string) []byte {
 // noteImport must accompany every new key in PastMessages.
 func noteImport(tx *fsm.Tx, owner string) {
 	if tx.Version() >= log.SearchIndex {
-		tx.Put(imports, ownerHash(owner)[:2], numberKey(tx.Number()))
-		tx.Put(imports, anyOwner, numberKey(tx.Number()))
+		imports.Put(tx, ownerHash(owner)[:2], tx.Number())
+		imports.Put(tx, anyOwner, tx.Number())
 	}
 }
 
@@ -47,11 +45,7 @@ func LastImport(r fsm.Reader, owner string) uint64 {
 		key = ownerHash(owner)[:2]
 	}
 
-	value, ok := r.Get(imports, key)
-	if !ok {
-		return 0
-	}
-	return binary.BigEndian.Uint64(value)
+	return imports.Value(r, key)
 }
 
 // ImportedIndex returns the index of an archive's imported messages. Only a fsm.View has its Files.
@@ -64,21 +58,7 @@ func ImportedIndex(r fsm.Reader, owner string) gramindex.Series {
 var AmendmentTerm = gramindex.NewTerm(8, "amendment")
 
 // ImportedOwners yields the owners of the archives with imported messages. It costs one lookup for each.
-func ImportedOwners(r fsm.Reader) iter.Seq[string] {
-	return func(yield func(string) bool) {
-		for from := []byte{}; ; {
-			owner := ""
-			r.Scan(PastMessages, nil, from, func(k, _ []byte) bool {
-				owner = string(k[:bytes.IndexByte(k, 0)])
-				return false
-			})
-			if owner == "" || !yield(owner) {
-				return
-			}
-			from = []byte(owner + "\x01")
-		}
-	}
-}
+func ImportedOwners(r fsm.Reader) iter.Seq[string] { return names(storedPast.Range(r), 0, nil) }
 
 // The numbers of the field xml in messagepb.
 const (
@@ -89,31 +69,31 @@ const (
 // Stanzas yields the numbers and stanzas of the messages from a number on. A stanza is valid until the next is yielded.
 func Stanzas(r fsm.Reader, from uint64) iter.Seq2[uint64, []byte] {
 	return func(yield func(uint64, []byte) bool) {
-		r.Scan(Messages, nil, numberKey(from), func(k, v []byte) bool {
-			return yield(numberOf(k), fieldOf(Messages, v, messageXMLField))
-		})
+		for n, row := range storedMessages.Range(r).From(from).All() {
+			if !yield(n, fieldOf(Messages, row, messageXMLField)) {
+				return
+			}
+		}
 	}
 }
 
 // ImportedStanzas is Stanzas for an archive's imported messages, with their keys in ImportedIndex.
 func ImportedStanzas(r fsm.Reader, owner string, from gramindex.Key) iter.Seq2[gramindex.Key, []byte] {
 	return func(yield func(gramindex.Key, []byte) bool) {
-		r.Scan(PastMessages, fsm.Prefix(owner), pastKey(owner, placeOfIndexKey(from)), func(k, v []byte) bool {
-			return yield(placeOf(k).indexKey(), fieldOf(PastMessages, v, pastXMLField))
-		})
+		for key, row := range storedPast.Range(r, owner).From(PastMessages.EncodeKey(pastKey{owner, placeOfIndexKey(from)})).All() {
+			if !yield(placeOf(key).indexKey(), fieldOf(PastMessages, row, pastXMLField)) {
+				return
+			}
+		}
 	}
 }
 
-func fieldOf(t fsm.AnyTable, row []byte, number int) (value []byte) {
-	fsm.EachField(t, row, func(f fsm.Field) {
-		if int(f.Number) == number {
-			value = row[f.Start:f.End]
-		}
-	})
-	return value
+func fieldOf(t fsm.AnyTable, row []byte, number int32) []byte {
+	f := fsm.FindField(t, row, number)
+	return row[f.Start:f.End]
 }
 
-func (p place) indexKey() gramindex.Key { return gramindex.Key{High: p.at, Low: p.n} }
+func (p place) indexKey() gramindex.Key { return gramindex.Key{High: p.At, Low: p.N} }
 
 func placeOfIndexKey(k gramindex.Key) place { return place{k.High, k.Low} }
 

@@ -85,30 +85,18 @@ func SessionByID(r fsm.Reader, id uint64) (Session, Progress, bool) {
 
 // SessionRecord returns a recorded session.
 func SessionRecord(r fsm.Reader, id uint64) (Session, bool) {
-	row, ok := r.Get(Sessions, numberKey(id))
+	row, ok := Sessions.Get(r, id)
 	if !ok {
 		return Session{}, false
 	}
-	return DecodeSession(row), true
-}
-
-// SessionID decodes a key of Sessions.
-func SessionID(key []byte) uint64 { return numberOf(key) }
-
-// DecodeSession decodes a row of Sessions.
-func DecodeSession(value []byte) Session {
-	var row messagepb.Session
-	fsm.Decode(Sessions, value, &row)
-	return session(&row)
+	return SessionOf(row), true
 }
 
 // Recorded reports whether a session is on record.
-func Recorded(r fsm.Reader, id uint64) bool {
-	_, ok := r.Get(Sessions, numberKey(id))
-	return ok
-}
+func Recorded(r fsm.Reader, id uint64) bool { return Sessions.Has(r, id) }
 
-func session(row *messagepb.Session) Session {
+// SessionOf converts a row of Sessions.
+func SessionOf(row *messagepb.Session) Session {
 	s := Session{ID: row.Id, User: row.User, Resource: row.Resource, Key: row.Key, Base: row.Base, Node: row.Node,
 		Incarnation: row.Incarnation, Timeout: time.Duration(row.Timeout) * time.Second, Claims: row.Claims, Published: row.Published,
 		Presence: row.Presence, Marks: map[string]string{}, Time: time.Unix(0, row.Time).UTC(), Requested: row.Requested}
@@ -131,9 +119,7 @@ func Lost(r fsm.Reader, now time.Time, limit int, gone func(node uint32, incarna
 	}
 	var out []Ended
 	ends := map[incarnation]end{} // each has thousands of sessions
-	r.Scan(Sessions, nil, nil, func(_, v []byte) bool {
-		var row messagepb.Session
-		fsm.Decode(Sessions, v, &row)
+	for row := range Sessions.Values(r) {
 		e, known := ends[incarnation{row.Node, row.Incarnation}]
 		if !known {
 			e.since, e.gone = gone(row.Node, row.Incarnation)
@@ -146,8 +132,10 @@ func Lost(r fsm.Reader, now time.Time, limit int, gone func(node uint32, incarna
 		if e.gone && lost.Add(time.Duration(row.Timeout)*time.Second).Before(now) {
 			out = append(out, Ended{row.Id, row.Claims})
 		}
-		return len(out) < limit
-	})
+		if len(out) >= limit {
+			break
+		}
+	}
 	return out
 }
 
@@ -156,34 +144,35 @@ func Lost(r fsm.Reader, now time.Time, limit int, gone func(node uint32, incarna
 // nothing for long. What one of them sends later is remembered anew.
 func Idle(r fsm.Reader, limit int) []Ended {
 	listed := map[uint64]bool{} // saves a lookup for nearly every session
-	r.Scan(Sessions, nil, nil, func(k, _ []byte) bool {
-		listed[numberOf(k)] = true
-		return true
-	})
+	for id := range Sessions.Keys(r) {
+		listed[id] = true
+	}
 
 	var out []Ended
-	r.Scan(inputs, nil, nil, func(k, _ []byte) bool {
-		id := numberOf(k)
+	for id := range inputs.Keys(r) {
 		if listed[id] {
-			return true
+			continue
 		}
-		if _, recorded := r.Get(Sessions, k); !recorded && progressOf(r, id).isOld(r.Index()) && !isForgotten(r, id) {
+		if !Sessions.Has(r, id) && progressOf(r, id).isOld(r.Index()) && !forgotten.Has(r, id) {
 			out = append(out, Ended{id, AnyClaim})
 		}
-		return len(out) < limit
-	})
+		if len(out) >= limit {
+			break
+		}
+	}
 	return out
 }
 
 // EachSession calls fn once for every session that is on record or whose input is remembered.
 func EachSession(r fsm.Reader, fn func(id uint64)) {
-	r.Scan(inputs, nil, nil, func(k, _ []byte) bool { fn(numberOf(k)); return true })
-	r.Scan(Sessions, nil, nil, func(k, _ []byte) bool {
-		if _, told := r.Get(inputs, k); !told {
-			fn(numberOf(k))
+	for id := range inputs.Keys(r) {
+		fn(id)
+	}
+	for id := range Sessions.Keys(r) {
+		if !inputs.Has(r, id) {
+			fn(id)
 		}
-		return true
-	})
+	}
 }
 
 func putSession(tx *fsm.Tx, body *messagepb.Session) error {
@@ -197,15 +186,15 @@ func putSession(tx *fsm.Tx, body *messagepb.Session) error {
 	case size > MaxSessionBytes:
 		return fault.New(fault.TooLarge, "session.put", body.User, "the session's state is too large")
 	}
-	var have messagepb.Session
-	switch exists := fsm.Load(tx, Sessions, numberKey(body.Id), &have); {
+	have, exists := Sessions.Get(tx, body.Id)
+	switch {
 	case exists && have.Claims > body.Claims:
 		return fault.New(fault.Stale, "session.put", body.User, "the session is at another node")
 	case !exists && mayBeForgotten(tx, body):
 		return fault.New(fault.Stale, "session.put", body.User, "the session has ended")
 	}
 	body.Time, body.Requested, body.Began = tx.Time().UnixNano(), have.Requested, 0
-	tx.Save(Sessions, numberKey(body.Id), body)
+	Sessions.Put(tx, body.Id, body)
 	return nil
 }
 
@@ -219,7 +208,7 @@ type progress struct {
 const progressBytes = 32 // without claims
 
 func progressOf(r fsm.Reader, session uint64) (p progress) {
-	row, ok := r.Get(inputs, numberKey(session))
+	row, ok := inputs.Get(r, session)
 	if !ok || len(row) != progressBytes && len(row) != progressBytes+8 {
 		return p
 	}
@@ -242,7 +231,7 @@ func (p progress) save(tx *fsm.Tx, session uint64) {
 	if p.claims > 0 {
 		row = binary.BigEndian.AppendUint64(row, p.claims)
 	}
-	tx.Put(inputs, numberKey(session), row)
+	inputs.Put(tx, session, row)
 }
 
 // confirmed notes how many of its messages a recorded session's client has; false if the session has been claimed since:
@@ -279,11 +268,7 @@ func advance(tx *fsm.Tx, step *messagepb.Progress) {
 }
 
 // refusalsOf returns the errors that a session's client may not have.
-func refusalsOf(r fsm.Reader, session uint64) [][]byte {
-	var row messagepb.Refusals
-	fsm.Load(r, refusals, numberKey(session), &row)
-	return row.Xml
-}
+func refusalsOf(r fsm.Reader, session uint64) [][]byte { return refusals.Value(r, session).Xml }
 
 // addRefusals keeps errors of a recorded session beside those that it has.
 func addRefusals(tx *fsm.Tx, session uint64, more [][]byte) {
@@ -310,9 +295,5 @@ func saveRefusals(tx *fsm.Tx, session uint64, all [][]byte) {
 			break
 		}
 	}
-	if len(all) == 0 {
-		tx.Delete(refusals, numberKey(session))
-		return
-	}
-	tx.Save(refusals, numberKey(session), &messagepb.Refusals{Xml: all})
+	refusals.PutOrDelete(tx, session, &messagepb.Refusals{Xml: all}, len(all) > 0)
 }

@@ -12,7 +12,6 @@
 package state
 
 import (
-	"bytes"
 	"encoding/binary"
 	"math"
 	"slices"
@@ -43,16 +42,39 @@ const TablePrefix = "message."
 
 // Tables of this module.
 var (
-	Messages   = fsm.NewTable[[]byte, []byte]("message.messages", fsm.Naming(fsm.WithMessage, fsm.Exported))             // number → MessageRow
-	archives   = fsm.NewTable[[]byte, []byte]("message.archives", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched() // owner, number → direction, mark
-	withTable  = fsm.NewTable[[]byte, []byte]("message.with", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched()     // owner, other, number → mark
-	origins    = fsm.NewTable[[]byte, []byte]("message.origins", fsm.Naming(fsm.WithMessage, fsm.Internal))              // hash of sender and Origin → number
-	inputs     = fsm.NewTable[[]byte, []byte]("message.inputs", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched()   // session → progress
-	Sessions   = fsm.NewTable[[]byte, []byte]("message.sessions", fsm.Naming(fsm.AfterPeriod, fsm.Credential))           // session → Session
-	endedTable = fsm.NewTable[[]byte, []byte]("message.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal))                // number of the entry, place in it → session
-	refusals   = fsm.NewTable[[]byte, []byte]("message.refusals", fsm.Naming(fsm.AfterPeriod, fsm.Internal))             // session → Refusals
-	Queues     = fsm.NewTable[[]byte, []byte]("message.inboxes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))            // owner → QueueRow
+	Messages   = fsm.NewTable[uint64, *messagepb.MessageRow]("message.messages", fsm.Naming(fsm.WithMessage, fsm.Exported))  // by number
+	archives   = fsm.NewTable[archiveKey, []byte]("message.archives", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched() // → direction, mark
+	withTable  = fsm.NewTable[withKey, []byte]("message.with", fsm.Naming(fsm.WithMessage, fsm.Internal)).Unwatched()        // → mark
+	origins    = fsm.NewTable[uint64, uint64]("message.origins", fsm.Naming(fsm.WithMessage, fsm.Internal))                  // hash of sender and Origin → number
+	inputs     = fsm.NewTable[uint64, []byte]("message.inputs", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Unwatched()       // session → progress
+	Sessions   = fsm.NewTable[uint64, *messagepb.Session]("message.sessions", fsm.Naming(fsm.AfterPeriod, fsm.Credential))
+	endedTable = fsm.NewTable[endedKey, uint64]("message.ended", fsm.Naming(fsm.AfterPeriod, fsm.Internal))                // → session
+	refusals   = fsm.NewTable[uint64, *messagepb.Refusals]("message.refusals", fsm.Naming(fsm.AfterPeriod, fsm.Internal))  // by session
+	Queues     = fsm.NewTable[string, *messagepb.QueueRow]("message.inboxes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // by owner
 )
+
+// Views for scans that must not decode each row or copy the JIDs of each key.
+var (
+	storedMessages = Messages.As[uint64, []byte]()
+	storedArchives = archives.Bytes()
+	storedWith     = withTable.Bytes()
+	storedQueues   = Queues.Bytes()
+)
+
+type archiveKey struct {
+	Owner  string
+	Number uint64
+}
+
+type withKey struct {
+	Owner, Other string
+	Number       uint64
+}
+
+type endedKey struct {
+	Entry uint64 // its number
+	Place uint32 // in the entry
+}
 
 // Module returns the message log's module.
 func Module() fsm.Module {
@@ -219,17 +241,11 @@ func PurgeAccountEntry(dead user.Tombstone, before uint64) *log.Entry {
 // More reports whether the result of a Trim or Purge says that there is more to remove.
 func More(value []byte) bool { return len(value) == 1 && value[0] == 1 }
 
-func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
-
-func archiveKey(owner string, n uint64) []byte {
-	return binary.BigEndian.AppendUint64(fsm.Prefix(owner), n)
+func putResult(n uint64, r Repeat) []byte {
+	return append(binary.BigEndian.AppendUint64(make([]byte, 0, 9), n), byte(r))
 }
 
-func withKey(owner, other string, n uint64) []byte {
-	return binary.BigEndian.AppendUint64(fsm.Prefix(owner, other), n)
-}
-
-// numberOf reads the number at the end of a key.
+// numberOf reads the number at the end of a stored key.
 func numberOf(key []byte) uint64 { return binary.BigEndian.Uint64(key[len(key)-8:]) }
 
 func put(tx *fsm.Tx, body *messagepb.Put) error {
@@ -250,12 +266,12 @@ func put(tx *fsm.Tx, body *messagepb.Put) error {
 	addRefusals(tx, body.Session, body.Refusals)
 	if n, repeat := before(tx, body, p); repeat != New {
 		p.advance(tx, body, n)
-		tx.SetResult(append(numberKey(n), byte(repeat)))
+		tx.SetResult(putResult(n, repeat))
 		return nil
 	}
 	if body.Idempotency != nil {
 		if earlier, err := claimKey(tx, body.Idempotency); earlier != nil || err != nil {
-			tx.SetResult(append(numberKey(earlier.GetNumber()), byte(SameOrigin)))
+			tx.SetResult(putResult(earlier.GetNumber(), SameOrigin))
 			return err
 		}
 	}
@@ -276,7 +292,7 @@ func put(tx *fsm.Tx, body *messagepb.Put) error {
 	}
 	p.advance(tx, body, n)
 	if body.Origin != 0 {
-		tx.Put(origins, numberKey(body.Origin), numberKey(n))
+		origins.Put(tx, body.Origin, n)
 	}
 	row := &messagepb.MessageRow{Xml: body.Xml, Time: tx.Time().UnixNano(), From: body.From, To: body.To,
 		SenderId: body.SenderId, RecipientId: body.RecipientId, Origin: body.Origin, KeepSent: body.KeepSent, KeepReceived: body.KeepReceived, Checked: body.Checked}
@@ -287,7 +303,7 @@ func put(tx *fsm.Tx, body *messagepb.Put) error {
 	if body.Follows {
 		row.Session, row.Input = body.Session, body.Input
 	}
-	tx.Insert(Messages, numberKey(n), fsm.Encode(row))
+	Messages.Insert(tx, n, row)
 
 	var m mark
 	if body.KeepReceived || body.KeepSent {
@@ -299,7 +315,7 @@ func put(tx *fsm.Tx, body *messagepb.Put) error {
 	if body.KeepSent && !(body.KeepReceived && body.From == body.To) {
 		file(tx, body.From, body.To, Sent, n, m)
 	}
-	tx.SetResult(append(numberKey(n), byte(New)))
+	tx.SetResult(putResult(n, New))
 	if err := openRequest(tx, body, message(n, row)); err != nil {
 		return err
 	}
@@ -351,8 +367,8 @@ func before(tx *fsm.Tx, body *messagepb.Put, p progress) (number uint64, r Repea
 		return number, SameOrigin
 	}
 	if body.Origin != 0 {
-		if row, have := tx.Get(origins, numberKey(body.Origin)); have && len(row) == 8 {
-			return binary.BigEndian.Uint64(row), SameOrigin
+		if number, ok := origins.Get(tx, body.Origin); ok {
+			return number, SameOrigin
 		}
 	}
 	return 0, New
@@ -368,13 +384,13 @@ func (p progress) advance(tx *fsm.Tx, body *messagepb.Put, n uint64) {
 
 // file puts a message into an archive.
 func file(tx *fsm.Tx, owner, other string, d Direction, n uint64, m mark) {
-	tx.Insert(archives, archiveKey(owner, n), m.after(d))
-	tx.Insert(withTable, withKey(owner, other, n), m)
+	archives.Insert(tx, archiveKey{owner, n}, m.after(d))
+	withTable.Insert(tx, withKey{owner, other, n}, m)
 }
 
 func unfile(tx *fsm.Tx, owner, other string, n uint64) {
-	tx.Delete(archives, archiveKey(owner, n))
-	tx.Delete(withTable, withKey(owner, other, n))
+	archives.Delete(tx, archiveKey{owner, n})
+	withTable.Delete(tx, withKey{owner, other, n})
 }
 
 // queue is a row of Queues.
@@ -384,10 +400,7 @@ type queue struct {
 }
 
 func queueOf(r fsm.Reader, owner string) queue {
-	var row messagepb.QueueRow
-	if !fsm.Load(r, Queues, []byte(owner), &row) {
-		return queue{}
-	}
+	row := Queues.Value(r, owner)
 	return queue{summed(row.Steps), summed(row.Only)}
 }
 
@@ -412,10 +425,10 @@ func steps(numbers []uint64) []uint64 {
 
 func (in queue) save(tx *fsm.Tx, owner string) {
 	if len(in.numbers) == 0 {
-		tx.Delete(Queues, []byte(owner))
+		Queues.Delete(tx, owner)
 		return
 	}
-	tx.Save(Queues, []byte(owner), &messagepb.QueueRow{Steps: steps(in.numbers), Only: steps(in.only)})
+	Queues.Put(tx, owner, &messagepb.QueueRow{Steps: steps(in.numbers), Only: steps(in.only)})
 }
 
 func taken(tx *fsm.Tx, body *messagepb.Taken) error {
@@ -446,9 +459,11 @@ func takeFrom(tx *fsm.Tx, owner string, numbers []uint64) {
 	in := queueOf(tx, owner)
 	before := len(in.numbers)
 	for _, n := range in.only {
-		var row messagepb.MessageRow
-		if gone[n] && fsm.Load(tx, Messages, numberKey(n), &row) {
-			discard(tx, n, &row)
+		if !gone[n] {
+			continue
+		}
+		if row, ok := Messages.Get(tx, n); ok {
+			discard(tx, n, row)
 		}
 	}
 	taken := func(n uint64) bool { return gone[n] }
@@ -460,14 +475,10 @@ func takeFrom(tx *fsm.Tx, owner string, numbers []uint64) {
 
 // discard removes a message's row, and its origin-id.
 func discard(tx *fsm.Tx, n uint64, row *messagepb.MessageRow) {
-	tx.Delete(Messages, numberKey(n))
+	Messages.Delete(tx, n)
 	noteRemoved(tx, uint64(row.Time))
-	if row.Origin == 0 {
-		return
-	}
-	key := numberKey(row.Origin)
-	if have, ok := tx.Get(origins, key); ok && len(have) == 8 && binary.BigEndian.Uint64(have) == n {
-		tx.Delete(origins, key)
+	if row.Origin != 0 && origins.Value(tx, row.Origin) == n {
+		origins.Delete(tx, row.Origin)
 	}
 }
 
@@ -483,18 +494,18 @@ func forget(tx *fsm.Tx, body *messagepb.Forget) error {
 		if p.claims > claims {
 			continue
 		}
-		tx.Delete(Sessions, numberKey(s))
-		tx.Delete(refusals, numberKey(s))
-		switch _, known := tx.Get(inputs, numberKey(s)); {
+		Sessions.Delete(tx, s)
+		refusals.Delete(tx, s)
+		switch known := inputs.Has(tx, s); {
 		case tx.Version() >= claimsSince && claims != AnyClaim:
-			tx.Put(forgotten, numberKey(s), nil)
+			forgotten.Add(tx, s)
 		case !known:
 			continue
 		case p.isOld(tx.Index()):
-			tx.Delete(inputs, numberKey(s))
+			inputs.Delete(tx, s)
 			continue
 		}
-		tx.Insert(endedTable, binary.BigEndian.AppendUint32(numberKey(tx.Number()), uint32(i)), numberKey(s))
+		endedTable.Insert(tx, endedKey{tx.Number(), uint32(i)}, s)
 	}
 	forgetInputs(tx, 2*len(body.Sessions))
 	return nil
@@ -505,19 +516,11 @@ func forgetInputs(tx *fsm.Tx, limit int) {
 	if tx.Index() <= remember {
 		return
 	}
-	var keys, ids [][]byte
-	tx.Scan(endedTable, nil, nil, func(k, v []byte) bool {
-		if binary.BigEndian.Uint64(k) >= numberAt(tx.Index()-remember, 0) || len(keys) == limit {
-			return false
-		}
-		keys, ids = append(keys, bytes.Clone(k)), append(ids, bytes.Clone(v))
-		return true
-	})
-	for i := range keys {
-		tx.Delete(endedTable, keys[i])
-		tx.Delete(inputs, ids[i])
+	for key, session := range endedTable.Range(tx).Before(endedKey{Entry: numberAt(tx.Index()-remember, 0)}).Limit(limit).All() {
+		endedTable.Delete(tx, key)
+		inputs.Delete(tx, session)
 		if tx.Version() >= claimsSince {
-			tx.Delete(forgotten, ids[i])
+			forgotten.Delete(tx, session)
 		}
 	}
 }

@@ -21,22 +21,9 @@ func trim(tx *fsm.Tx, body *messagepb.Trim) error {
 		return nil
 	}
 	body.Before = min(body.Before, compliance.ExportCursor(tx).Limit())
-	var old []uint64
-	more := false
-	tx.Scan(Messages, nil, nil, func(k, _ []byte) bool {
-		switch n := numberOf(k); {
-		case n >= body.Before:
-		case len(old) == int(min(body.Most, MaxSweep)):
-			more = true
-		default:
-			old = append(old, n)
-			return true
-		}
-		return false
-	})
+	old, more := firstKeys(Messages.Range(tx).Before(body.Before), min(body.Most, MaxSweep))
 	for _, n := range old {
-		var row messagepb.MessageRow
-		fsm.Load(tx, Messages, numberKey(n), &row)
+		row := Messages.Value(tx, n)
 		if row.KeepSent {
 			unfile(tx, row.From, row.To, n)
 		}
@@ -47,7 +34,7 @@ func trim(tx *fsm.Tx, body *messagepb.Trim) error {
 			in.numbers, in.only = without(in.numbers, n), without(in.only, n)
 			in.save(tx, row.To)
 		}
-		discard(tx, n, &row)
+		discard(tx, n, row)
 	}
 	tx.SetResult(moreResult(more))
 	return nil
@@ -56,13 +43,13 @@ func trim(tx *fsm.Tx, body *messagepb.Trim) error {
 func trimDelivered(tx *fsm.Tx, numbers []uint64) {
 	limit := compliance.ExportCursor(tx).Limit()
 	for _, n := range numbers {
-		var row messagepb.MessageRow
-		if n < limit && fsm.Load(tx, Messages, numberKey(n), &row) && !slices.Contains(queueOf(tx, row.To).numbers, n) {
+		row, ok := Messages.Get(tx, n)
+		if n < limit && ok && !slices.Contains(queueOf(tx, row.To).numbers, n) {
 			elsewhere := row.To
 			if row.KeepReceived {
 				elsewhere = "" // the recipient's copy ends too
 			}
-			unarchive(tx, n, &row)
+			unarchive(tx, n, row)
 			noteErasedLinks(tx, row.From, elsewhere, row.Time, row.Xml)
 		}
 	}
@@ -85,21 +72,9 @@ func purge(tx *fsm.Tx, body *messagepb.Purge) error {
 	if !body.KeepQueue || tx.Version() < 5 {
 		takeFrom(tx, body.Owner, slices.DeleteFunc(Queue(tx, body.Owner), func(n uint64) bool { return n >= body.Before }))
 	}
-	var refs []uint64
-	more := false
-	tx.Scan(archives, fsm.Prefix(body.Owner), nil, func(k, _ []byte) bool {
-		switch n := numberOf(k); {
-		case n >= body.Before:
-		case len(refs) == int(min(body.Most, MaxSweep)):
-			more = true
-		default:
-			refs = append(refs, n)
-			return true
-		}
-		return false
-	})
-	for _, n := range refs {
-		leave(tx, body.Owner, n, body.KeepFiles)
+	keys, more := firstKeys(archives.Range(tx, body.Owner).Before(archiveKey{body.Owner, body.Before}), min(body.Most, MaxSweep))
+	for _, key := range keys {
+		leave(tx, body.Owner, key.Number, body.KeepFiles)
 	}
 	if !more {
 		journal(tx, &messagepb.EditRow{Owner: body.Owner, Before: body.Before, Final: body.Final && tx.Version() >= user.SinceAccountIDs})
@@ -110,8 +85,8 @@ func purge(tx *fsm.Tx, body *messagepb.Purge) error {
 
 // leave takes a message out of an owner's archive.
 func leave(tx *fsm.Tx, owner string, n uint64, keepFiles bool) {
-	var row messagepb.MessageRow
-	if !fsm.Load(tx, Messages, numberKey(n), &row) {
+	row, ok := Messages.Get(tx, n)
+	if !ok {
 		return
 	}
 	if row.From == owner {
@@ -128,10 +103,10 @@ func leave(tx *fsm.Tx, owner string, n uint64, keepFiles bool) {
 		noteErasedLinks(tx, row.From, row.To, row.Time, row.Xml)
 	}
 	if !waits && !archived {
-		discard(tx, n, &row)
+		discard(tx, n, row)
 		return
 	}
-	tx.Save(Messages, numberKey(n), &row)
+	Messages.Put(tx, n, row)
 	if waits && !archived && !slices.Contains(in.only, n) {
 		in.only = append(in.only, n)
 		slices.Sort(in.only)

@@ -12,13 +12,9 @@ import (
 // Of returns the latest messages of an owner between two numbers, in order: in the archive, or waiting.
 func Of(r fsm.Reader, owner string, from, before uint64, limit int) []Message {
 	var numbers []uint64
-	r.ScanBack(archives, fsm.Prefix(owner), archiveKey(owner, before), func(k, _ []byte) bool {
-		n := numberOf(k)
-		if n >= from {
-			numbers = append(numbers, n)
-		}
-		return n >= from && len(numbers) < limit
-	})
+	for key := range archives.Range(r, owner).From(archiveKey{owner, from}).Before(archiveKey{owner, before}).Backward().Limit(limit).Keys() {
+		numbers = append(numbers, key.Number)
+	}
 	for _, n := range Queue(r, owner) {
 		if n >= from && n < before {
 			numbers = append(numbers, n)
@@ -28,18 +24,8 @@ func Of(r fsm.Reader, owner string, from, before uint64, limit int) []Message {
 }
 
 // OwnersUnder returns the JIDs that begin with a prefix and have an archive.
-func OwnersUnder(r fsm.Reader, prefix string) (all []string) {
-	for from := []byte(prefix); from != nil; {
-		next := from
-		from = nil
-		r.Scan(archives, []byte(prefix), next, func(k, _ []byte) bool {
-			owner, _, _ := bytes.Cut(k, []byte{0})
-			all = append(all, string(owner))
-			from = slices.Concat(owner, []byte{1})
-			return false
-		})
-	}
-	return all
+func OwnersUnder(r fsm.Reader, prefix string) []string {
+	return slices.Collect(names(storedArchives.Range(r).StartingWith(prefix), 0, nil))
 }
 
 // Between is Of for the messages that two JIDs have exchanged. It reads both archives and both queues.
@@ -91,13 +77,17 @@ func Named(r fsm.Reader, id string, bears func(m *Message) bool, most, limit int
 	if i := bytes.IndexAny(plain, `&<>"'`); i >= 0 {
 		plain = plain[:i]
 	}
-	r.ScanBack(Messages, nil, nil, func(k, v []byte) bool {
-		if most--; bytes.Contains(v, plain) {
-			if m, ok := ByNumber(r, numberOf(k)); ok && bears(&m) {
+	for n, stored := range storedMessages.Range(r).Backward().All() {
+		if bytes.Contains(stored, plain) {
+			if m, ok := ByNumber(r, n); ok && bears(&m) {
 				out = append(out, m)
 			}
 		}
-		return most > 0 && len(out) < limit
-	})
+
+		most--
+		if most <= 0 || len(out) >= limit {
+			break
+		}
+	}
 	return out
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"bytes"
 	"cmp"
 	"encoding/base64"
 	"encoding/binary"
@@ -10,8 +9,6 @@ import (
 
 	"muster/feature/messaging/message/state/messagepb"
 	"muster/fsm"
-
-	"google.golang.org/protobuf/proto"
 )
 
 // Direction tells whether an archive's owner sent or received a message.
@@ -53,7 +50,7 @@ func (m *Message) ID(owner string) string {
 	if owner != m.To {
 		id = m.senderID
 	}
-	b := binary.BigEndian.AppendUint64(numberKey(m.Number), id)
+	b := binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(make([]byte, 0, 16), m.Number), id)
 	return base64.RawURLEncoding.EncodeToString(b)
 }
 
@@ -63,10 +60,10 @@ func ByID(r fsm.Reader, owner, id string) (Message, bool) {
 		if m, found, _ := movedByNumber(r, n); found && m.ID(owner) == id {
 			return m, true
 		}
-	}
-	var row messagepb.MessageRow
-	if n := NumberOf(id); n != 0 && fsm.Load(r, Messages, numberKey(n), &row) && (row.From == owner && row.KeepSent || row.To == owner && row.KeepReceived) {
-		if m := message(n, &row); m.ID(owner) == id {
+
+		row := Messages.Value(r, n)
+		sent, received := row.From == owner && row.KeepSent, row.To == owner && row.KeepReceived
+		if m := message(n, row); (sent || received) && m.ID(owner) == id {
 			return m, true
 		}
 	}
@@ -87,11 +84,11 @@ func ByNumber(r fsm.Reader, n uint64) (Message, bool) {
 	if m, found, moved := movedByNumber(r, n); moved {
 		return m, found
 	}
-	var row messagepb.MessageRow
-	if !fsm.Load(r, Messages, numberKey(n), &row) {
+	row, ok := Messages.Get(r, n)
+	if !ok {
 		return Message{}, false
 	}
-	return message(n, &row), true
+	return message(n, row), true
 }
 
 func message(n uint64, row *messagepb.MessageRow) Message {
@@ -118,21 +115,24 @@ func Recent(r fsm.Reader, from, to string, since time.Time, most int, same func(
 	waiting, left := Queue(r, to), most
 	for i := len(waiting) - 1; i >= 0 && look(waiting[i]); i-- {
 	}
-	if most = left; !ok {
-		r.ScanBack(withTable, fsm.Prefix(to, from), nil, func(key, _ []byte) bool { return look(numberOf(key)) })
+	if ok {
+		return number, true
+	}
+
+	most = left
+	for key := range storedWith.Range(r, to, from).Backward().Keys() {
+		if !look(numberOf(key)) {
+			break
+		}
 	}
 	return number, ok
 }
 
 // EachQueue calls fn with each owner for whom something waits, and how much it is.
 func EachQueue(r fsm.Reader, fn func(owner string, messages int)) {
-	r.Scan(Queues, nil, nil, func(k, v []byte) bool {
-		var row messagepb.QueueRow
-		if proto.Unmarshal(v, &row) == nil {
-			fn(string(k), len(row.Steps))
-		}
-		return true
-	})
+	for owner, row := range Queues.All(r) {
+		fn(owner, len(row.Steps))
+	}
 }
 
 // Last returns a number that no message so far exceeds, and every later one does.
@@ -147,33 +147,22 @@ func DecodeNew(c fsm.Change) (*Message, bool) {
 		return nil, false
 	}
 	return fsm.Decoded(c, func(c fsm.Change) *Message {
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, c.After, &row)
-		m := message(numberOf(c.Key), &row)
-		return &m
+		row, _ := Messages.After(c)
+		return new(message(Messages.KeyOf(c), row))
 	}), true
 }
 
 // Oldest returns the oldest message that is kept; false if there is none.
-func Oldest(r fsm.Reader) (m Message, ok bool) {
-	r.Scan(Messages, nil, nil, func(k, v []byte) bool {
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, v, &row)
-		m, ok = message(numberOf(k), &row), true
-		return false
-	})
-	return m, ok
-}
+func Oldest(r fsm.Reader) (Message, bool) { return firstMessage(Messages.Range(r)) }
 
 // Newest returns the newest message that is kept; false if there is none.
-func Newest(r fsm.Reader) (m Message, ok bool) {
-	r.ScanBack(Messages, nil, nil, func(k, v []byte) bool {
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, v, &row)
-		m, ok = message(numberOf(k), &row), true
-		return false
-	})
-	return m, ok
+func Newest(r fsm.Reader) (Message, bool) { return firstMessage(Messages.Range(r).Backward()) }
+
+func firstMessage(g fsm.Range[uint64, *messagepb.MessageRow]) (Message, bool) {
+	for n, row := range g.All() {
+		return message(n, row), true
+	}
+	return Message{}, false
 }
 
 // rowCost is about how many bytes a message takes on disk besides its stanza: addresses, ids, references.
@@ -182,17 +171,18 @@ const rowCost = 300
 // Weigh calls fn for the messages, oldest first, until it returns false. queued says that the recipient has not confirmed one.
 func Weigh(r fsm.Reader, fn func(number, bytes uint64, queued bool) bool) {
 	queues := map[string][]uint64{}
-	r.Scan(Messages, nil, nil, func(k, v []byte) bool {
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, v, &row)
+	for n, stored := range storedMessages.All(r) {
+		row := Messages.Decode(stored)
 		queue, known := queues[row.To]
 		if !known {
 			queue = Queue(r, row.To)
 			queues[row.To] = queue
 		}
-		_, queued := slices.BinarySearch(queue, numberOf(k))
-		return fn(numberOf(k), uint64(len(v))+rowCost, queued)
-	})
+		_, queued := slices.BinarySearch(queue, n)
+		if !fn(n, uint64(len(stored))+rowCost, queued) {
+			return
+		}
+	}
 }
 
 // FirstSince returns the number of the first message at or after a time, found
@@ -227,40 +217,35 @@ func EachSince(r fsm.Reader, t time.Time, fn func(*Message) bool) {
 // on. It decodes no others. It returns the number with which to continue, and whether it has reached the limit.
 func EachAmendingFrom(r fsm.Reader, number uint64, limit int, fn func(*Message)) (next uint64, more bool) {
 	next = number
-	r.Scan(Messages, nil, numberKey(number), func(k, v []byte) bool {
-		if MayAmend(v) {
-			var row messagepb.MessageRow
-			fsm.Decode(Messages, v, &row)
-			if m := message(numberOf(k), &row); MayAmend(m.XML) {
+	for n, stored := range storedMessages.Range(r).From(number).All() {
+		if MayAmend(stored) {
+			if m := message(n, Messages.Decode(stored)); MayAmend(m.XML) {
 				fn(&m)
 			}
 		}
 
-		next = numberOf(k) + 1
+		next = n + 1
 		limit--
-		return limit > 0
-	})
+		if limit <= 0 {
+			break
+		}
+	}
 	return next, limit == 0
 }
 
 // EachFrom calls fn for the messages from a number on, until it returns false.
 func EachFrom(r fsm.Reader, number uint64, fn func(*Message) bool) {
-	r.Scan(Messages, nil, numberKey(number), func(k, v []byte) bool {
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, v, &row)
-		return fn(new(message(numberOf(k), &row)))
-	})
+	for n, row := range Messages.Range(r).From(number).All() {
+		if !fn(new(message(n, row))) {
+			return
+		}
+	}
 }
 
 // next returns the first message at or after a number.
 func next(r fsm.Reader, from uint64) (n uint64, at time.Time, ok bool) {
-	r.Scan(Messages, nil, numberKey(from), func(k, v []byte) bool {
-		var row messagepb.MessageRow
-		fsm.Decode(Messages, v, &row)
-		n, at, ok = numberOf(k), time.Unix(0, row.Time).UTC(), true
-		return false
-	})
-	return n, at, ok
+	m, ok := firstMessage(Messages.Range(r).From(from))
+	return m.Number, m.Time, ok
 }
 
 // Listed is a message of an owner's archive or offline queue.
@@ -273,12 +258,14 @@ type Listed struct {
 // withSent adds the archived ones from that owner.
 func Since(r fsm.Reader, owner string, after uint64, limit int, withSent bool) []Listed {
 	var out []Listed
-	r.Scan(archives, fsm.Prefix(owner), archiveKey(owner, after+1), func(k, v []byte) bool {
+	for k, v := range storedArchives.Range(r, owner).From(archives.EncodeKey(archiveKey{owner, after + 1})).All() {
 		if len(v) > 0 && (withSent || Direction(v[0]) == Received) {
 			out = append(out, Listed{numberOf(k), Direction(v[0]) != Received})
 		}
-		return len(out) < limit
-	})
+		if len(out) >= limit {
+			break
+		}
+	}
 	for _, n := range Queue(r, owner) {
 		if n > after {
 			out = append(out, Listed{Number: n})
@@ -300,32 +287,30 @@ func ReceivedSince(r fsm.Reader, owner string, after uint64, limit int) (numbers
 
 // EachNewest calls fn for the messages of an owner's archive on the nodes that follow a number, newest first, until fn returns false.
 func EachNewest(r fsm.Reader, owner string, after uint64, fn func(n uint64, d Direction) bool) {
-	r.ScanBack(archives, fsm.Prefix(owner), nil, func(k, v []byte) bool {
-		return numberOf(k) > after && len(v) > 0 && fn(numberOf(k), Direction(v[0]))
-	})
+	for k, v := range storedArchives.Range(r, owner).Backward().All() {
+		if numberOf(k) <= after || len(v) == 0 || !fn(numberOf(k), Direction(v[0])) {
+			return
+		}
+	}
 }
 
 // Archived reports whether an owner's archive has a message.
 func Archived(r fsm.Reader, owner string, n uint64) bool {
-	_, ok := r.Get(archives, archiveKey(owner, n))
-	return ok
+	return archives.Has(r, archiveKey{owner, n})
 }
 
 // NextOwner returns the first owner of an archive or an offline queue whose address is
 // greater; false if there is none. It costs three lookups however large the archives are.
 func NextOwner(r fsm.Reader, after string) (owner string, ok bool) {
-	take := func(k []byte) {
-		if name := string(k); !ok || name < owner {
-			owner, ok = name, true
+	from := []byte(after + "\x01") // no address holds that: it is behind all of the last owner's keys
+	for _, t := range []*fsm.Table[[]byte, []byte]{storedArchives, storedQueues, storedPast} {
+		for name := range names(t.Range(r), 0, from) {
+			if !ok || name < owner {
+				owner, ok = name, true
+			}
+			break
 		}
 	}
-	var from []byte
-	if after != "" {
-		from = []byte(after + "\x01") // no address holds that: it is behind all of the last owner's keys
-	}
-	r.Scan(archives, nil, from, func(k, _ []byte) bool { take(k[:bytes.IndexByte(k, 0)]); return false })
-	r.Scan(Queues, nil, from, func(k, _ []byte) bool { take(k); return false })
-	r.Scan(PastMessages, nil, from, func(k, _ []byte) bool { take(k[:bytes.IndexByte(k, 0)]); return false })
 	return owner, ok
 }
 
@@ -337,9 +322,5 @@ func ByInput(r fsm.Reader, session, input uint64) (number uint64, ok bool) {
 
 // ByOrigin returns the number of an account's message that its client sent before.
 func ByOrigin(r fsm.Reader, from string, o Origin) (number uint64, ok bool) {
-	row, ok := r.Get(origins, numberKey(o.hash(from)))
-	if !ok || len(row) != 8 {
-		return 0, false
-	}
-	return binary.BigEndian.Uint64(row), true
+	return origins.Get(r, o.hash(from))
 }

@@ -36,7 +36,7 @@ type Activity struct {
 func LastActivity(r fsm.Reader, owner, with string, until uint64) (a Activity) {
 	s := source{r: r, q: &Query{Owner: owner, With: with}}
 	if s.scan(span{hi: until + 1}, true, func(n uint64) bool { a.Number = n; return false }); a.Number == 0 {
-		s.scanPast(whole, true, func(at place) bool { a.Imported = max(at.at, 1); return false })
+		s.scanPast(whole, true, func(at place) bool { a.Imported = max(at.At, 1); return false })
 	}
 	return a
 }
@@ -51,8 +51,8 @@ func NewestIn(r fsm.Reader, owner string) (newest uint64) {
 // ImportedEnds identifies the oldest and the newest imported message of an archive, so that caches can notice an import.
 func ImportedEnds(r fsm.Reader, owner string) (ends [2]uint64) {
 	s := source{r: r, q: &Query{Owner: owner}}
-	if s.scanPast(whole, false, func(at place) bool { ends[0] = at.n; return false }); ends[0] != 0 {
-		s.scanPast(whole, true, func(at place) bool { ends[1] = at.n; return false })
+	if s.scanPast(whole, false, func(at place) bool { ends[0] = at.N; return false }); ends[0] != 0 {
+		s.scanPast(whole, true, func(at place) bool { ends[1] = at.N; return false })
 	}
 	return ends
 }
