@@ -79,7 +79,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Parts.MessageStore = f
 	reg.Parts.Recorder = recorder{f.taken, f.r.Messages()}
 	reg.Parts.CopyNumber = copyNumber
-	reg.OldOnCall(askUndeliverable, f.onUndeliverable)
+	reg.OnCall(askUndeliverable, f.onUndeliverable)
 	reg.Pipeline.Rejected.Add(f.rejected)
 	reg.OnUnbind(f.ended)
 	reg.Watch(state.Sessions, f.recordChanged)

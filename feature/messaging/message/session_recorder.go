@@ -75,16 +75,14 @@ func (r recorder) Lookup(session uint64) (router.Recorded, bool) {
 
 // Of implements router.Recorder.
 func (r recorder) Of(node uint32, after, upTo uint64) (all []router.Recorded) {
-	r.messages.Scan(state.Sessions, nil, nil, func(_, value []byte) bool {
-		row := state.DecodeSession(value)
-		if row.Node != node || row.Incarnation <= after || row.Incarnation > upTo {
-			return true
+	for stored := range state.Sessions.Values(r.messages) {
+		if stored.Node != node || stored.Incarnation <= after || stored.Incarnation > upTo {
+			continue
 		}
-		if got, err := recorded(row, state.Progress{}); err == nil {
+		if got, err := recorded(state.SessionOf(stored), state.Progress{}); err == nil {
 			all = append(all, got)
 		}
-		return true
-	})
+	}
 	return all
 }
 
@@ -93,7 +91,8 @@ func (f *Feature) recordChanged(c fsm.Change) {
 	if c.After != nil || c.Before == nil {
 		return
 	}
-	if rec, err := recorded(state.DecodeSession(c.Before), state.Progress{}); err == nil {
+	row, _ := state.Sessions.Before(c)
+	if rec, err := recorded(state.SessionOf(row), state.Progress{}); err == nil {
 		f.r.RecordDeleted(&rec)
 	}
 }

@@ -3,19 +3,44 @@ package message
 import (
 	"context"
 	"fmt"
+	"io"
 	"slices"
 
 	"muster/feature/messaging/message/state"
-	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/tracing"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
 )
 
 // askUndeliverable is the RPC by which a session's node reports a message that the client cannot accept.
-const askUndeliverable = "message.undeliverable"
+const askUndeliverable rpc.Actor[undeliverable, rpc.None] = "message.undeliverable"
+
+type undeliverable struct {
+	session   uint64
+	condition stanza.Condition
+	text      string
+	packet    *stanza.Packet
+}
+
+// EncodeRPC implements rpc.Encoding.
+func (u *undeliverable) EncodeRPC() []byte {
+	b := wire.AppendText(wire.AppendText(wire.AppendUint64(nil, u.session), string(u.condition)), u.text)
+	return stanza.AppendBinary(b, u.packet)
+}
+
+// DecodeRPC implements rpc.Encoding.
+func (u *undeliverable) DecodeRPC(body []byte) (err error) {
+	in := wire.Reader{B: body}
+	u.session, u.condition, u.text = in.Uint64(), stanza.Condition(in.Text()), in.Text()
+	if in.Bad {
+		return io.ErrUnexpectedEOF
+	}
+	u.packet, err = stanza.DecodeBinary(in.B)
+	return err
+}
 
 // maxRejections is how many rejected messages an actor remembers. One that it has forgotten stays in the offline queue.
 const maxRejections = 1024
@@ -31,34 +56,28 @@ type rejectionsKey struct{}
 // Undeliverable reports that a session's client can never accept p. The user's other clients receive the message; if
 // there are none, or all have rejected it, it bounces with why and leaves the offline queue. It stays in the archive.
 func (f *Feature) Undeliverable(ctx context.Context, s *router.Session, p *stanza.Packet, why *stanza.Error) error {
-	b := wire.AppendText(wire.AppendText(wire.AppendUint64(nil, s.ID()), string(why.Condition)), why.Text)
-	_, err := f.r.OldCall(ctx, s.JID(), askUndeliverable, stanza.AppendBinary(b, p))
+	_, err := f.r.Call(ctx, s.JID(), askUndeliverable, undeliverable{s.ID(), why.Condition, why.Text, p})
 	return err
 }
 
 // onUndeliverable runs in the recipient's actor.
-func (f *Feature) onUndeliverable(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	in := wire.Reader{B: body}
-	session, condition, text := in.Uint64(), in.Text(), in.Text()
-	p, err := stanza.DecodeBinary(in.B)
-	if in.Bad || err != nil {
-		reply(nil, fault.New(fault.BadRequest, askUndeliverable, c.User().String(), "malformed request"))
-		return
-	}
-	defer reply(nil, nil)
+func (f *Feature) onUndeliverable(c *router.Ctx, u undeliverable, reply func(rpc.None, error)) {
+	defer reply(rpc.None{}, nil)
+
+	p := u.packet
 	if p.Number != 0 && !slices.Contains(state.Queue(c.Messages(), c.User().String()), p.Number) {
 		return // another client has confirmed it
 	}
 	rejected := router.Value(c.Actor, rejectionsKey{}, func() *[]rejection { return new([]rejection) })
 	first := !slices.ContainsFunc(*rejected, func(r rejection) bool { return r.number == p.Number && r.id == p.ID })
-	*rejected = append((*rejected)[max(0, len(*rejected)+1-maxRejections):], rejection{session, p.Number, p.ID})
+	*rejected = append((*rejected)[max(0, len(*rejected)+1-maxRejections):], rejection{u.session, p.Number, p.ID})
 	others := slices.DeleteFunc(slices.Clone(c.Sessions()), func(at *router.Attached) bool {
 		return !at.Eligible() || slices.Contains(*rejected, rejection{at.ID, p.Number, p.ID})
 	})
 	toOne := c.Addressee(p.To) != nil
 	switch {
 	case len(others) == 0 || toOne && p.Number == 0:
-		f.bounce(c.User(), p, stanza.NewError(stanza.Condition(condition), text))
+		f.bounce(c.User(), p, stanza.NewError(u.condition, u.text))
 	case toOne && first: // the others were not offered it
 		for _, at := range others {
 			c.Deliver(at, p)

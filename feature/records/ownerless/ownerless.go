@@ -44,12 +44,7 @@ const settleTime = 3 * time.Second
 // Job returns the job that erases a source's content. ended lists the owners that ended at log.OwnedContent or later.
 func Job(name string, r *router.Router, s Source, ended fsm.AnyTable) router.Job {
 	step := func(ctx context.Context) (more bool, err error) {
-		empty := true
-		r.State().Scan(ended, nil, nil, func(_, _ []byte) bool {
-			empty = false
-			return false
-		})
-		if empty || pause.For(ctx, settleTime) != nil {
+		if ended.Bytes().Range(r.State()).Empty() || pause.For(ctx, settleTime) != nil {
 			return false, nil
 		}
 

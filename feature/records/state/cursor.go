@@ -12,7 +12,10 @@ import (
 // MaxRemoved is the number of records that one ExpireEntry or DropEntry removes at most.
 const MaxRemoved = 256
 
-var cursorKey = []byte("export")
+// cursorRows has one row, at cursorKey.
+var cursorRows = Cursors.As[string, *compliancepb.Cursor]()
+
+const cursorKey = "export"
 
 // Cursor says how far the export to an external store has come.
 type Cursor struct {
@@ -23,8 +26,7 @@ type Cursor struct {
 
 // ExportCursor returns the cursor.
 func ExportCursor(r fsm.Reader) Cursor {
-	var pb compliancepb.Cursor
-	fsm.Load(r, Cursors, cursorKey, &pb)
+	pb := cursorRows.Value(r, cursorKey)
 	return Cursor{pb.Target, pb.Next, pb.Dropped}
 }
 
@@ -47,7 +49,7 @@ func moveCursor(tx *fsm.Tx, body *compliancepb.Cursor) error {
 	if c.Target == body.Target {
 		body.Next = max(body.Next, c.Next)
 	}
-	tx.Save(Cursors, cursorKey, &compliancepb.Cursor{Target: body.Target, Next: min(body.Next, tx.Number()), Dropped: c.Dropped})
+	cursorRows.Put(tx, cursorKey, &compliancepb.Cursor{Target: body.Target, Next: min(body.Next, tx.Number()), Dropped: c.Dropped})
 	return nil
 }
 
@@ -98,7 +100,7 @@ func drop(tx *fsm.Tx, body *compliancepb.Drop) error {
 	for _, n := range numbers {
 		remove(tx, n)
 	}
-	tx.Save(Cursors, cursorKey, &compliancepb.Cursor{Target: c.Target, Next: c.Next, Dropped: c.Dropped})
+	cursorRows.Put(tx, cursorKey, &compliancepb.Cursor{Target: c.Target, Next: c.Next, Dropped: c.Dropped})
 	if more {
 		tx.SetResult([]byte{1})
 	}
@@ -106,16 +108,16 @@ func drop(tx *fsm.Tx, body *compliancepb.Drop) error {
 }
 
 func remove(tx *fsm.Tx, n uint64) {
-	var pb compliancepb.Record
-	if !fsm.Load(tx, Records, numberKey(n), &pb) {
+	pb, ok := Records.Get(tx, n)
+	if !ok {
 		return
 	}
-	r := recordOf(n, &pb)
-	tx.Delete(Records, numberKey(n))
+	r := recordOf(n, pb)
+	Records.Delete(tx, n)
 	for _, s := range r.subjects() {
-		tx.Delete(index, append(fsm.Prefix(s), r.Position().key()...))
+		index.Delete(tx, r.Position().key(s))
 	}
 	if len(pb.Once) > 0 {
-		tx.Delete(once, pb.Once)
+		once.Delete(tx, pb.Once)
 	}
 }

@@ -29,8 +29,8 @@ func DomainsEntry(control fsm.Reader) *log.Entry {
 }
 
 func servedDomains(control fsm.Reader) (all []string) {
-	for _, key := range fsm.Keys(control, LimitTable, []byte(servedPrefix)) {
-		all = append(all, string(key[len(servedPrefix):]))
+	for key := range LimitTable.Range(control).StartingWith(servedPrefix).Keys() {
+		all = append(all, key[len(servedPrefix):])
 	}
 	return all
 }

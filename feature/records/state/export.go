@@ -2,6 +2,7 @@ package state
 
 import (
 	"encoding/binary"
+	"slices"
 	"strconv"
 	"time"
 
@@ -60,20 +61,16 @@ func ExportedEntry(id uint64, records int64, checksum string) *log.Entry {
 
 // Exports returns the requests, newest first.
 func Exports(control fsm.Reader) (all []Export) {
-	control.ScanBack(exports, nil, nil, func(_, v []byte) bool {
-		var x compliancepb.Export
-		fsm.Decode(exports, v, &x)
-		all = append(all, exportOf(&x))
-		return true
-	})
+	for x := range exports.Range(control).Backward().Values() {
+		all = append(all, exportOf(x))
+	}
 	return all
 }
 
 // ExportByID returns a request.
 func ExportByID(control fsm.Reader, id uint64) (Export, bool) {
-	var x compliancepb.Export
-	ok := fsm.Load(control, exports, numberKey(id), &x)
-	return exportOf(&x), ok
+	x, ok := exports.Get(control, id)
+	return exportOf(x), ok
 }
 
 func exportOf(x *compliancepb.Export) Export {
@@ -81,7 +78,7 @@ func exportOf(x *compliancepb.Export) Export {
 }
 
 func changeExport(tx *fsm.Tx, e *log.Entry) error {
-	var body, row compliancepb.Export
+	var body compliancepb.Export
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
@@ -91,8 +88,9 @@ func changeExport(tx *fsm.Tx, e *log.Entry) error {
 	refuse := func(code fault.Code, text string) error {
 		return fault.New(code, "compliance.export", strconv.FormatUint(body.Id, 10), text)
 	}
+	row, exists := exports.Get(tx, body.Id)
 	switch {
-	case !fsm.Load(tx, exports, numberKey(body.Id), &row):
+	case !exists:
 		return refuse(fault.NotFound, "there is no export with this ID")
 	case body.Status == Ready && row.Status == Pending && body.Decider == row.Requester:
 		return refuse(fault.Forbidden, "the requester cannot approve an export; another compliance officer must do so")
@@ -104,7 +102,7 @@ func changeExport(tx *fsm.Tx, e *log.Entry) error {
 		return refuse(fault.Conflict, "this export has the status "+row.Status)
 	}
 	row.Status = body.Status
-	tx.Save(exports, numberKey(row.Id), &row)
+	exports.Put(tx, row.Id, row)
 	return nil
 }
 
@@ -115,27 +113,25 @@ func request(tx *fsm.Tx, x *compliancepb.Export) error {
 	case len(x.Criteria) > maxCriteria || len(x.Reason) > MaxReason:
 		return fault.New(fault.TooLarge, "compliance.export", "", "the criteria or the reason are too long; a reason is limited to 1000 bytes")
 	}
-	keys := fsm.Keys(tx, exports, nil)
+	keys := slices.Collect(exports.Keys(tx))
 	x.Id, x.Time = 1, tx.Time().UnixNano()
 	if len(keys) > 0 {
-		x.Id += binary.BigEndian.Uint64(keys[len(keys)-1])
+		x.Id += keys[len(keys)-1]
 	}
 	if len(keys) >= maxExports {
-		tx.Delete(exports, keys[0])
+		exports.Delete(tx, keys[0])
 	}
-	tx.Save(exports, numberKey(x.Id), x)
-	tx.SetResult(numberKey(x.Id))
+	exports.Put(tx, x.Id, x)
+	tx.SetResult(binary.BigEndian.AppendUint64(nil, x.Id))
 	return nil
 }
 
 // renameRequester keeps a renamed requester from becoming the approver.
 func renameRequester(tx *fsm.Tx, from, to string) {
-	tx.Scan(exports, nil, nil, func(_, v []byte) bool {
-		var x compliancepb.Export
-		if fsm.Decode(exports, v, &x); x.Requester == from {
+	for id, x := range exports.All(tx) {
+		if x.Requester == from {
 			x.Requester = to
-			tx.Save(exports, numberKey(x.Id), &x)
+			exports.Put(tx, id, x)
 		}
-		return true
-	})
+	}
 }

@@ -1,7 +1,7 @@
 package state
 
 import (
-	"encoding/binary"
+	"slices"
 	"time"
 
 	"muster/feature/records/state/compliancepb"
@@ -17,7 +17,12 @@ const ExtendedSince log.ClusterVersion = 6
 const maxGaps = 1000
 
 // GapTable has the stored gaps.
-var GapTable = fsm.NewTable[[]byte, []byte]("compliance.gaps", fsm.Impersonal).Since(ExtendedSince) // kind, start → Gap
+var GapTable = fsm.NewTable[gapKey, *compliancepb.Gap]("compliance.gaps", fsm.Impersonal).Since(ExtendedSince)
+
+type gapKey struct {
+	Kind  string
+	Start int64
+}
 
 // GapKind says why records are missing. The values are stored.
 type GapKind string
@@ -67,14 +72,14 @@ func GapEntry(g Gap) *log.Entry {
 
 // Gaps returns the stored gaps of a kind, oldest first.
 func Gaps(control fsm.Reader, kind GapKind) (all []Gap) {
-	for _, g := range fsm.Rows[compliancepb.Gap](control, GapTable, fsm.Prefix(string(kind))) {
+	for g := range GapTable.Values(control, string(kind)) {
 		all = append(all, Gap{kind, timeOf(g.Start), timeOf(g.End)})
 	}
 	return all
 }
 
 func putGap(tx *fsm.Tx, e *log.Entry) error {
-	var body, row compliancepb.Gap
+	var body compliancepb.Gap
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
@@ -83,17 +88,13 @@ func putGap(tx *fsm.Tx, e *log.Entry) error {
 	default:
 		return fault.New(fault.BadRequest, "compliance.gap", "", "this kind of gap is not stored")
 	}
-	prefix := fsm.Prefix(body.Kind)
-	key := binary.BigEndian.AppendUint64(fsm.Prefix(body.Kind), uint64(body.Start))
-	fsm.Load(tx, GapTable, key, &row)
-	tx.Save(GapTable, key, &compliancepb.Gap{Kind: body.Kind, Start: body.Start, End: max(body.End, row.End)})
-	if keys := fsm.Keys(tx, GapTable, prefix); len(keys) > maxGaps {
-		var first, second compliancepb.Gap
-		fsm.Load(tx, GapTable, keys[0], &first)
-		fsm.Load(tx, GapTable, keys[1], &second)
-		first.End = max(first.End, second.End)
-		tx.Save(GapTable, keys[0], &first)
-		tx.Delete(GapTable, keys[1])
+	key := gapKey{body.Kind, body.Start}
+	GapTable.Put(tx, key, &compliancepb.Gap{Kind: body.Kind, Start: body.Start, End: max(body.End, GapTable.Value(tx, key).End)})
+	if keys := slices.Collect(GapTable.Keys(tx, body.Kind)); len(keys) > maxGaps {
+		first := GapTable.Value(tx, keys[0])
+		first.End = max(first.End, GapTable.Value(tx, keys[1]).End)
+		GapTable.Put(tx, keys[0], first)
+		GapTable.Delete(tx, keys[1])
 	}
 	return nil
 }

@@ -43,77 +43,72 @@ func CancelMembersEntry(group string) *log.Entry {
 }
 
 // Members returns the present and former members of a group that has a rule.
-func Members(control fsm.Reader, group string) (all []Member) {
-	prefix := fsm.Prefix(group)
-	control.Scan(members, prefix, nil, func(k, v []byte) bool {
-		all = append(all, memberOf(string(k[len(prefix):]), v))
-		return true
-	})
-	return all
+func Members(control fsm.Reader, group string) []Member {
+	return members.Range(control, group).Map(memberOf)
 }
 
 // WaitingMembers returns the members whose grace period runs.
 func WaitingMembers(control fsm.Reader, group string) (all []Member) {
-	prefix := fsm.Prefix(group)
-	control.Scan(members, prefix, nil, func(k, v []byte) bool {
-		if !memberOf("", v).Since.IsZero() {
-			all = append(all, memberOf(string(k[len(prefix):]), v))
+	for key, row := range members.All(control, group) {
+		if !row.Since.IsZero() {
+			all = append(all, memberOf(key, row))
 		}
-		return true
-	})
+	}
 	return all
 }
 
-// memberOf decodes a row: Until, and then From and Since if From is set.
-func memberOf(j string, row []byte) Member {
-	var times [3]time.Time
-	for i := range min(len(row)/8, len(times)) {
-		times[i] = timeOf(int64(binary.BigEndian.Uint64(row[8*i:])))
-	}
-	return Member{j, times[0], times[1], times[2]}
-}
+// memberRow is stored as Until, and then From and Since if From is set.
+type memberRow struct{ Until, From, Since time.Time }
 
-func (m Member) save(tx *fsm.Tx, group string) {
-	row := make([]byte, 3*8)
+func (m *memberRow) EncodeStored() []byte {
+	stored := make([]byte, 3*8)
 	for i, t := range []time.Time{m.Until, m.From, m.Since} {
 		if !t.IsZero() {
-			binary.BigEndian.PutUint64(row[8*i:], uint64(t.UnixNano()))
+			binary.BigEndian.PutUint64(stored[8*i:], uint64(t.UnixNano()))
 		}
 	}
 	if m.From.IsZero() {
-		row = row[:8]
+		return stored[:8]
 	}
-	tx.Put(members, fsm.Key(group, m.JID), row)
+	return stored
+}
+
+func (m *memberRow) DecodeStored(stored []byte) {
+	for i, t := range []*time.Time{&m.Until, &m.From, &m.Since}[:len(stored)/8] {
+		*t = timeOf(int64(binary.BigEndian.Uint64(stored[8*i:])))
+	}
+}
+
+func memberOf(key memberKey, row memberRow) Member {
+	return Member{key.JID, row.Until, row.From, row.Since}
 }
 
 func setMembers(tx *fsm.Tx, body *compliancepb.Members) error {
-	if _, ok := tx.Get(RuleTable, fsm.Key(Group, body.Group)); !ok {
+	if !RuleTable.Has(tx, ruleKey{Group, body.Group}) {
 		return nil
 	}
-	stored := func(j string) Member {
-		row, _ := tx.Get(members, fsm.Key(body.Group, j))
-		return memberOf(j, row)
-	}
+	stored := func(j string) memberRow { return members.Value(tx, memberKey{body.Group, j}) }
+	put := func(j string, row memberRow) { members.Put(tx, memberKey{body.Group, j}, row) }
 	for _, j := range body.Joined {
-		Member{JID: j}.save(tx, body.Group)
+		put(j, memberRow{})
 	}
 	for _, j := range body.Left {
-		Member{JID: j, Until: time.Unix(0, tx.Time().UnixNano()), From: stored(j).From}.save(tx, body.Group)
+		put(j, memberRow{Until: time.Unix(0, tx.Time().UnixNano()), From: stored(j).From})
 	}
 	if tx.Version() < GuardSince {
 		return nil
 	}
 	for _, j := range body.Waiting {
-		Member{JID: j, From: never, Since: tx.Time()}.save(tx, body.Group)
+		put(j, memberRow{From: never, Since: tx.Time()})
 	}
 	for _, j := range body.Due {
 		if !stored(j).Since.IsZero() {
-			Member{JID: j}.save(tx, body.Group)
+			put(j, memberRow{})
 		}
 	}
 	if body.Cancel {
 		for _, m := range WaitingMembers(tx, body.Group) {
-			Member{JID: m.JID, From: tx.Time()}.save(tx, body.Group)
+			put(m.JID, memberRow{From: tx.Time()})
 		}
 	}
 	return nil
@@ -121,11 +116,7 @@ func setMembers(tx *fsm.Tx, body *compliancepb.Members) error {
 
 // dropMembers deletes the members of a group once its rule is neither configured nor applied.
 func dropMembers(tx *fsm.Tx, scope, name string) {
-	_, configured := tx.Get(RuleTable, fsm.Key(scope, name))
-	if _, applied := tx.Get(LimitTable, []byte(RuleName(scope, name))); scope != Group || configured || applied {
-		return
-	}
-	for _, k := range fsm.Keys(tx, members, fsm.Prefix(name)) {
-		tx.Delete(members, k)
+	if scope == Group && !RuleTable.Has(tx, ruleKey{scope, name}) && !LimitTable.Has(tx, RuleName(scope, name)) {
+		members.DeleteAll(tx, name)
 	}
 }

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"maps"
 	"slices"
 	"strings"
@@ -25,7 +24,9 @@ const (
 // SinceGroupHolds is the cluster version from which a hold can follow user groups.
 const SinceGroupHolds log.ClusterVersion = 7
 
-var groupHolds = fsm.NewTable[[]byte, []byte]("compliance.group-holds", fsm.Impersonal).Since(SinceGroupHolds) // group ID, hold → empty
+var groupHolds = fsm.NewTable[groupHoldKey, fsm.None]("compliance.group-holds", fsm.Impersonal).Since(SinceGroupHolds)
+
+type groupHoldKey struct{ Group, Hold string }
 
 // Hold is a legal hold. It is on JIDs, not accounts: it covers every past and future holder of each.
 type Hold struct {
@@ -56,9 +57,9 @@ func ReleaseEntry(name string) *log.Entry {
 
 // Holds returns all holds in order of name.
 func Holds(control fsm.Reader) (all []Hold) {
-	eachHold(control, func(h *compliancepb.Hold) {
+	for h := range HoldTable.Values(control) {
 		all = append(all, Hold{h.Name, h.Reason, h.Jids, h.By, timeOf(h.Time), h.Revision, h.Secured, h.Groups})
-	})
+	}
 	return all
 }
 
@@ -100,33 +101,26 @@ func HeldBy(control fsm.Reader, holds []Hold) HeldJIDs {
 	return held
 }
 
-func eachHold(r fsm.Reader, fn func(*compliancepb.Hold)) {
-	for _, h := range fsm.Rows[compliancepb.Hold](r, HoldTable, nil) {
-		fn(h)
-	}
-}
-
 func changeHold(tx *fsm.Tx, body *compliancepb.HoldChange) error {
-	var row compliancepb.Hold
 	name := body.Hold.GetName()
-	exists := name != "" && fsm.Load(tx, HoldTable, []byte(name), &row)
+	row, exists := HoldTable.Get(tx, name)
 	switch {
 	case body.Action == compliancepb.HoldChange_PLACE:
-		return place(tx, body.Hold, &row)
+		return place(tx, body.Hold, row)
 	case body.Action == compliancepb.HoldChange_SECURE:
 		if exists && row.Revision == body.Hold.Revision {
 			row.Secured = true
-			tx.Save(HoldTable, []byte(name), &row)
+			HoldTable.Put(tx, name, row)
 		}
 	case !exists:
 		return fault.New(fault.NotFound, "compliance.hold", name, "there is no legal hold with this name")
 	default:
-		tx.Delete(HoldTable, []byte(name))
+		HoldTable.Delete(tx, name)
 		for _, id := range row.Groups {
-			tx.Delete(groupHolds, fsm.Key(id, name))
+			groupHolds.Delete(tx, groupHoldKey{id, name})
 		}
 		if tx.Version() >= GuardSince {
-			tx.Save(released, []byte(name), &compliancepb.Hold{Time: max(tx.Time().UnixNano(), row.Time)})
+			released.Put(tx, name, &compliancepb.Hold{Time: max(tx.Time().UnixNano(), row.Time)})
 		}
 	}
 	return nil
@@ -141,7 +135,7 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 		return refuse(fault.BadRequest, "a legal hold requires a name and at least one user or room")
 	case len(in.Name) > MaxName || len(in.Reason) > MaxReason:
 		return refuse(fault.TooLarge, "a legal hold's name is limited to 200 bytes and its reason to 1000")
-	case row.Name == "" && len(fsm.Keys(tx, HoldTable, nil)) >= MaxHolds:
+	case row.Name == "" && HoldTable.Range(tx).Count() >= MaxHolds:
 		return refuse(fault.TooLarge, "the limit of 1000 legal holds is reached; release one or add to an existing one")
 	case row.Name == "":
 		row.Name, row.By, row.Time = in.Name, in.By, tx.Time().UnixNano()
@@ -152,30 +146,29 @@ func place(tx *fsm.Tx, in, row *compliancepb.Hold) error {
 	if tx.Version() >= SinceGroupHolds {
 		row.Groups = slices.Compact(slices.Sorted(slices.Values(append(row.Groups, in.Groups...))))
 		for _, id := range in.Groups {
-			tx.Put(groupHolds, fsm.Key(id, row.Name), nil)
+			groupHolds.Add(tx, groupHoldKey{id, row.Name})
 		}
 	}
 	if addJIDs(tx, row, in.Jids); len(row.Jids) > MaxHoldJIDs && len(row.Groups) == 0 { // a group's size must not leave members without the hold
 		return refuse(fault.TooLarge, "a legal hold is limited to 20000 users and rooms")
 	}
 	row.Revision, row.Secured = tx.Index(), false
-	tx.Save(HoldTable, []byte(row.Name), row)
+	HoldTable.Put(tx, row.Name, row)
 	return nil
 }
 
 // HoldMembers extends the holds of a user group to those who join it, in the same transaction.
 func HoldMembers(tx *fsm.Tx, group string, joined []string) {
-	for _, key := range fsm.Keys(tx, groupHolds, fsm.Prefix(group)) {
-		var row compliancepb.Hold
-		fsm.Load(tx, HoldTable, key[len(group)+1:], &row)
+	for key := range groupHolds.Keys(tx, group) {
+		row := HoldTable.Value(tx, key.Hold)
 		missing := slices.DeleteFunc(slices.Clone(joined), func(name string) bool {
 			_, held := slices.BinarySearch(row.Jids, name)
 			return held || !user.Exists(tx, name)
 		})
 		if len(missing) > 0 {
-			addJIDs(tx, &row, missing)
+			addJIDs(tx, row, missing)
 			row.Revision, row.Secured = tx.Index(), false
-			tx.Save(HoldTable, []byte(row.Name), &row)
+			HoldTable.Put(tx, row.Name, row)
 		}
 	}
 }
@@ -200,26 +193,25 @@ func addJIDs(tx *fsm.Tx, row *compliancepb.Hold, jids []string) {
 func laterNames(tx *fsm.Tx, j string) []string {
 	all := []string{j}
 	for i := 0; i < len(all); i++ {
-		tx.Scan(formerNames, fsm.Prefix("", all[i]), nil, func(k, _ []byte) bool {
-			if to := fsm.SplitKey(k)[2]; !slices.Contains(all, to) {
-				all = append(all, to)
+		for link := range renameLinks.Keys(tx, "", all[i]) {
+			if !slices.Contains(all, link.To) {
+				all = append(all, link.To)
 			}
-			return true
-		})
+		}
 	}
 	return all[1:]
 }
 
 // renameUser notes the former JID, and extends the user's holds and export requests to the new one.
 func renameUser(tx *fsm.Tx, from, to string) error {
-	tx.Put(formerNames, binary.BigEndian.AppendUint64(fsm.Prefix(to), uint64(tx.Time().UnixNano())), []byte(from))
-	tx.Put(formerNames, fsm.Key("", from, to), nil)
-	eachHold(tx, func(h *compliancepb.Hold) {
+	renames.Put(tx, renameKey{to, tx.Time().UnixNano()}, from)
+	renameLinks.Add(tx, renameLink{From: from, To: to})
+	for h := range HoldTable.Values(tx) {
 		if at, has := slices.BinarySearch(h.Jids, to); !has && slices.Contains(h.Jids, from) {
 			h.Jids, h.Revision = slices.Insert(h.Jids, at, to), tx.Index()
-			tx.Save(HoldTable, []byte(h.Name), h)
+			HoldTable.Put(tx, h.Name, h)
 		}
-	})
+	}
 	renameRequester(tx, from, to)
 	return nil
 }

@@ -3,7 +3,6 @@ package state
 import (
 	"time"
 
-	"muster/feature/records/state/compliancepb"
 	"muster/fsm"
 	"muster/log"
 )
@@ -31,9 +30,8 @@ type PendingRelease struct {
 
 // PendingReleases returns them in order of name. A restore cancels them, because its backup may predate their cancellation.
 func PendingReleases(control fsm.Reader) (all []PendingRelease) {
-	for key, row := range fsm.Rows[compliancepb.Limit](control, LimitTable, []byte(releasePrefix)) {
-		var hold compliancepb.Hold
-		exists := fsm.Load(control, HoldTable, key[len(releasePrefix):], &hold)
+	for key, row := range LimitTable.Range(control).StartingWith(releasePrefix).All() {
+		hold, exists := HoldTable.Get(control, key[len(releasePrefix):])
 		if exists && hold.Time <= row.Since && row.Restored == restoredAt(control) {
 			all = append(all, PendingRelease{hold.Name, timeOf(row.Since)})
 		}

@@ -15,10 +15,7 @@ import (
 //
 // At cluster version 10, the pending release of a hold without a name says that this has begun. Release 2.0 ignores that row.
 
-func securedAgain(control fsm.Reader) bool {
-	_, ok := control.Get(LimitTable, []byte(releasePrefix))
-	return ok
-}
+func securedAgain(control fsm.Reader) bool { return LimitTable.Has(control, releasePrefix) }
 
 func atRelease20(control fsm.Reader) bool {
 	return cluster.AtLeast(control, log.Departments) && !cluster.AtLeast(control, log.DutyParties)
@@ -58,8 +55,8 @@ func secureAgain(tx *fsm.Tx, from, to log.ClusterVersion) {
 		return
 	}
 
-	tx.Delete(LimitTable, []byte(releasePrefix))
-	fsm.UpdateRows(tx, HoldTable, func(h *compliancepb.Hold) bool {
+	LimitTable.Delete(tx, releasePrefix)
+	HoldTable.Range(tx).Update(tx, func(h *compliancepb.Hold) bool {
 		h.Revision, h.Secured = tx.Index(), false
 		return true
 	})

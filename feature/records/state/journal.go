@@ -12,7 +12,10 @@ import (
 // MaxRefused is the number of refused conversations at which journaling stops advancing.
 const MaxRefused = 100
 
-var journalKey = []byte("journal")
+// journalRows has one row, at journalKey.
+var journalRows = Cursors.As[string, *compliancepb.Journal]()
+
+const journalKey = "journal"
 
 // Journal says how far the records have been mailed to an archiving service. They go in batches, whose bounds are fixed
 // here before the first email, so that every node composes the same emails. A batch's conversations go in the order of
@@ -35,8 +38,7 @@ type Refusal struct {
 
 // JournalOf returns the progress of journaling.
 func JournalOf(messages fsm.Reader) Journal {
-	var pb compliancepb.Journal
-	fsm.Load(messages, Cursors, journalKey, &pb)
+	pb := journalRows.Value(messages, journalKey)
 	j := Journal{On: pb.On, Next: pb.Next, End: pb.End, Sent: pb.Sent, Due: pb.Due}
 	for _, r := range pb.Refused {
 		j.Refused = append(j.Refused, Refusal{r.Conversation, r.First, r.End, r.Reason})
@@ -91,14 +93,11 @@ func SettleRefusalsEntry(all []Refusal) *log.Entry {
 }
 
 func changeJournal(tx *fsm.Tx, e *log.Entry) error {
-	var (
-		body compliancepb.JournalChange
-		row  compliancepb.Journal
-	)
+	var body compliancepb.JournalChange
 	if err := e.Unmarshal(&body); err != nil {
 		return err
 	}
-	fsm.Load(tx, Cursors, journalKey, &row)
+	row := journalRows.Value(tx, journalKey)
 	switch in := body.Journal; body.Action {
 	case compliancepb.JournalChange_START, compliancepb.JournalChange_STOP:
 		row.On = body.Action == compliancepb.JournalChange_START
@@ -107,7 +106,7 @@ func changeJournal(tx *fsm.Tx, e *log.Entry) error {
 			row.End, row.Sent = end, 0
 		}
 	case compliancepb.JournalChange_ADVANCE:
-		advanceJournal(&row, in)
+		advanceJournal(row, in)
 	case compliancepb.JournalChange_FLUSH:
 		row.Due = tx.Number()
 	case compliancepb.JournalChange_SETTLE:
@@ -115,7 +114,7 @@ func changeJournal(tx *fsm.Tx, e *log.Entry) error {
 			return slices.ContainsFunc(in.GetRefused(), func(s *compliancepb.JournalRefusal) bool { return s.First == r.First })
 		})
 	}
-	tx.Save(Cursors, journalKey, &row)
+	journalRows.Put(tx, journalKey, row)
 	return nil
 }
 

@@ -1,13 +1,33 @@
 package state
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
 	"muster/fsm"
 	"muster/fsm/user"
 )
+
+// The two kinds of rows in formerNames.
+var (
+	renames     = formerNames.As[renameKey, string]() // → old JID
+	renameLinks = formerNames.As[renameLink, fsm.None]()
+)
+
+type renameKey struct {
+	To   string
+	Time int64
+}
+
+type renameLink struct{ Empty, From, To string }
+
+// renamesTo returns the JIDs from which users were renamed to j, each with the time of the rename, oldest first.
+func renamesTo(control fsm.Reader, j string) []Party {
+	if j == "" { // the keys of renameLinks begin like that
+		return nil
+	}
+	return renames.Range(control, j).Map(func(key renameKey, old string) Party { return Party{JID: old, Until: timeOf(key.Time)} })
+}
 
 // Names returns a JID and the JIDs that its holders had before they were renamed.
 func Names(control fsm.Reader, j string) []Party { return namesUntil(control, Party{JID: j}) }
@@ -17,13 +37,11 @@ func namesUntil(control fsm.Reader, last Party) []Party {
 	all := []Party{last}
 	for i := 0; i < len(all); i++ {
 		p := all[i]
-		control.Scan(formerNames, fsm.Prefix(p.JID), nil, func(k, old []byte) bool {
-			former := Party{JID: string(old), Until: timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:])))}
+		for _, former := range renamesTo(control, p.JID) {
 			if (p.Until.IsZero() || !former.Until.After(p.Until)) && !slices.Contains(all, former) {
 				all = append(all, former)
 			}
-			return true
-		})
+		}
 	}
 	return all
 }
@@ -91,8 +109,8 @@ func PresentNames(control fsm.Reader, j string) (all []string) {
 
 // FormerJIDs returns the JIDs from which users were renamed.
 func FormerJIDs(control fsm.Reader) (all []string) {
-	for _, link := range fsm.Keys(control, formerNames, fsm.Prefix("")) {
-		all = append(all, fsm.SplitKey(link)[1])
+	for link := range renameLinks.Keys(control, "") {
+		all = append(all, link.From)
 	}
 	return slices.Compact(all)
 }
@@ -112,12 +130,11 @@ func LastRenamed(control fsm.Reader, j string, before time.Time) (last time.Time
 func FormerNames(control fsm.Reader, u user.User) (all []Party) {
 	for next := (Party{JID: u.Name}); ; {
 		var last Party
-		control.Scan(formerNames, fsm.Prefix(next.JID), nil, func(k, old []byte) bool {
-			if at := timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:]))); u.ExistedAt(at) && (next.Until.IsZero() || at.Before(next.Until)) {
-				last = Party{JID: string(old), Until: at}
+		for _, former := range renamesTo(control, next.JID) {
+			if u.ExistedAt(former.Until) && (next.Until.IsZero() || former.Until.Before(next.Until)) {
+				last = former
 			}
-			return true
-		})
+		}
 		if last.JID == "" {
 			return all
 		}
@@ -137,13 +154,11 @@ func JIDsOf(control fsm.Reader, u user.User) []string {
 
 // eachRename calls fn for each rename from j.
 func eachRename(control fsm.Reader, j string, fn func(to string, at time.Time)) {
-	for _, link := range fsm.Keys(control, formerNames, fsm.Prefix("", j)) {
-		to := fsm.SplitKey(link)[2]
-		control.Scan(formerNames, fsm.Prefix(to), nil, func(k, old []byte) bool {
-			if string(old) == j {
-				fn(to, timeOf(int64(binary.BigEndian.Uint64(k[len(k)-8:]))))
+	for _, link := range slices.Collect(renameLinks.Keys(control, "", j)) {
+		for _, former := range renamesTo(control, link.To) {
+			if former.JID == j {
+				fn(link.To, former.Until)
 			}
-			return true
-		})
+		}
 	}
 }

@@ -29,7 +29,7 @@ const ConversationPrefix = "duty~"
 const askerBytes = 12 // of the part of such a JID that stands for the asker
 
 // DutyIDs belongs to the module of duties. From log.DutyParties on, a row outlasts its duty.
-var DutyIDs = fsm.NewTable[[]byte, []byte]("duties.ids", fsm.Impersonal).Since(log.Departments) // ID → bare JID
+var DutyIDs = fsm.NewTable[uint64, string]("duties.ids", fsm.Impersonal).Since(log.Departments) // ID → bare JID
 
 // PartiesOf returns the parties to a message that names some bare JIDs. An asker has the JID that she had at a time, or
 // without a time each of her JIDs. An erased asker is known only while a hold, a retention rule or a rename lists her JID.
@@ -57,16 +57,14 @@ func partiesAmong(candidates *fsm.Memo[*askerIndex], control fsm.Reader, at time
 // ConversationsOf is the inverse of PartiesOf. It returns the conversations that a duty's JID or an account can have.
 func ConversationsOf(control fsm.Reader, name string, account user.ID) (all []Party) {
 	secret := conversationSecret(control)
-	control.Scan(DutyIDs, nil, nil, func(key, duty []byte) bool {
-		id := binary.BigEndian.Uint64(key)
-		_, domain, _ := strings.Cut(string(duty), "@")
-		if string(duty) == name {
+	for id, duty := range DutyIDs.All(control) {
+		_, domain, _ := strings.Cut(duty, "@")
+		if duty == name {
 			all = append(all, Party{JID: conversationName(id, nil), Below: domain})
 		} else if account != "" {
 			all = append(all, Party{JID: conversationName(id, askerMark(secret, id, account)), Below: domain})
 		}
-		return true
-	})
+	}
 	return all
 }
 
@@ -95,15 +93,15 @@ func DutyOf(control fsm.Reader, room string) string {
 		return ""
 	}
 
-	duty, _ := control.Get(DutyIDs, numberKey(id))
-	if _, domain, _ := strings.Cut(string(duty), "@"); !strings.HasSuffix(room, "."+domain) {
+	duty := DutyIDs.Value(control, id)
+	if _, domain, _ := strings.Cut(duty, "@"); !strings.HasSuffix(room, "."+domain) {
 		return "" // of another server
 	}
-	return string(duty)
+	return duty
 }
 
 // HasHadDuties reports whether there can be conversations with a known duty.
-func HasHadDuties(control fsm.Reader) bool { return len(fsm.Keys(control, DutyIDs, nil)) > 0 }
+func HasHadDuties(control fsm.Reader) bool { return !DutyIDs.Range(control).Empty() }
 
 // ConversationName returns the local part of an asker's conversation. Only this cluster can tell the asker from it.
 func ConversationName(control fsm.Reader, duty uint64, asker user.ID) string {
@@ -134,7 +132,7 @@ func conversationSecret(control fsm.Reader) []byte {
 
 func askerMark(secret []byte, duty uint64, asker user.ID) []byte {
 	mac := hmac.New(sha256.New, secret)
-	mac.Write([]byte("duty conversation\x00" + string(numberKey(duty)) + string(asker)))
+	mac.Write([]byte("duty conversation\x00" + string(binary.BigEndian.AppendUint64(nil, duty)) + string(asker)))
 	return mac.Sum(nil)[:askerBytes]
 }
 
@@ -160,8 +158,8 @@ var askers = fsm.NewMemo(func(control fsm.Reader) *askerIndex {
 	})
 
 	others := append(FormerJIDs(control), Held(control).sorted()...)
-	for _, key := range fsm.Keys(control, members, nil) {
-		others = append(others, fsm.SplitKey(key)[1])
+	for key := range members.Keys(control) {
+		others = append(others, key.JID)
 	}
 	user.ScanDeleted(control, func(d user.Deleted) bool {
 		others = append(others, d.Name)

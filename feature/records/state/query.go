@@ -3,6 +3,7 @@ package state
 import (
 	"context"
 	"encoding/binary"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -162,7 +163,6 @@ func (q Query) within(s Stay) *Query {
 
 // positions returns the next indexBatch positions of a subject within the query's time range.
 func positions(r fsm.Reader, subject string, q *Query) (all []Position) {
-	prefix := fsm.Prefix(subject)
 	lo, hi := Position{Time: q.Start}, Position{Time: time.UnixMicro(1 << 62)}
 	if !q.End.IsZero() {
 		hi = Position{Time: q.End.Add(time.Microsecond - 1)}
@@ -174,23 +174,17 @@ func positions(r fsm.Reader, subject string, q *Query) (all []Position) {
 	case !q.Reverse && next.Compare(lo) > 0:
 		lo = next
 	}
-	first, end := slices.Concat(prefix, lo.key()), slices.Concat(prefix, hi.key())
-	visit := func(k, _ []byte) bool {
-		if string(k) < string(first) || string(k) >= string(end) {
-			return false
-		}
-		all = append(all, positionIn(k))
-		return len(all) < indexBatch
-	}
+	keys := storedIndex.Range(r, subject).From(index.EncodeKey(lo.key(subject))).Before(index.EncodeKey(hi.key(subject)))
 	if q.Reverse {
-		r.ScanBack(index, prefix, end, visit)
-	} else {
-		r.Scan(index, prefix, first, visit)
+		keys = keys.Backward()
+	}
+	for key := range keys.Limit(indexBatch).Keys() {
+		all = append(all, positionIn(key))
 	}
 	return all
 }
 
-// positionSize is the length of the Position at the end of an index key.
+// positionSize is the length of the Position at the end of a stored index key.
 const positionSize = 16
 
 func positionIn(key []byte) Position {
@@ -201,12 +195,11 @@ func positionIn(key []byte) Position {
 // positionsUnder returns all positions within a query's range of the subjects that begin with a prefix. A duty can have
 // so many conversations that this is quicker than a seek for each.
 func positionsUnder(r fsm.Reader, prefix string, q *Query) (all []Position) {
-	r.Scan(index, []byte(prefix), nil, func(k, _ []byte) bool {
-		if at := positionIn(k); q.reaches(at) {
+	for key := range storedIndex.Range(r).StartingWith(prefix).Keys() {
+		if at := positionIn(key); q.reaches(at) {
 			all = append(all, at)
 		}
-		return true
-	})
+	}
 	return all
 }
 
@@ -220,22 +213,20 @@ func withRooms(r fsm.Reader, parties []Party) (all []Party) {
 		}
 
 		var rooms []Party
-		for from, steps := []byte(p.JID), 0; from != nil; steps++ {
+		for rest, steps := index.Range(r).StartingWith(p.JID), 0; ; steps++ {
 			if steps > most {
 				rooms = []Party{p}
 				break
 			}
 
-			next := from
-			from = nil
-			r.Scan(index, []byte(p.JID), next, func(k, _ []byte) bool {
-				room := string(k[:len(k)-positionSize-1])
-				from = []byte(room + "\x01")
-				if p.Names(room) {
-					rooms = append(rooms, Party{JID: room, Until: p.Until})
-				}
-				return false
-			})
+			key, _, ok := rest.First()
+			if !ok {
+				break
+			}
+			if p.Names(key.Subject) {
+				rooms = append(rooms, Party{JID: key.Subject, Until: p.Until})
+			}
+			rest = rest.After(indexKey{key.Subject, math.MaxUint64, math.MaxUint64})
 		}
 		all = append(all, rooms...)
 	}
@@ -244,12 +235,18 @@ func withRooms(r fsm.Reader, parties []Party) (all []Party) {
 
 // EachOfFile calls fn for the records that link to a file or transfer it, until it returns false. id may be the public ID.
 func EachOfFile(r fsm.Reader, id string, fn func(*Record) bool) {
-	prefix := fsm.Prefix(fileSubject(id))
+	keys := index.Range(r, fileSubject(id))
 	if len(id) == fileid.PublicLength {
-		prefix = fsm.Key(fileSubject(id))
+		keys = index.Range(r).StartingWith(fileSubject(id))
 	}
-	r.Scan(index, prefix, nil, func(k, _ []byte) bool {
-		rec, ok := Get(r, binary.BigEndian.Uint64(k[len(k)-8:]))
-		return !ok || fn(&rec)
-	})
+	eachIndexed(r, keys, fn)
+}
+
+// eachIndexed calls fn for the records of a range of the index, until it returns false.
+func eachIndexed(r fsm.Reader, keys fsm.Range[indexKey, fsm.None], fn func(*Record) bool) {
+	for key := range keys.Keys() {
+		if rec, ok := Get(r, key.Number); ok && !fn(&rec) {
+			return
+		}
+	}
 }

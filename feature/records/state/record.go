@@ -3,7 +3,6 @@ package state
 import (
 	"cmp"
 	"crypto/sha256"
-	"encoding/binary"
 	"slices"
 	"strconv"
 	"strings"
@@ -95,9 +94,7 @@ func (p Position) Compare(q Position) int {
 
 func (p Position) micros() uint64 { return uint64(max(p.Time.UnixMicro(), 0)) }
 
-func (p Position) key() []byte {
-	return binary.BigEndian.AppendUint64(numberKey(p.micros()), p.Number)
-}
+func (p Position) key(subject string) indexKey { return indexKey{subject, p.micros(), p.Number} }
 
 // Bare returns a JID without its resource.
 func Bare(j string) string {
@@ -194,10 +191,7 @@ func onceKey(identity []byte) []byte {
 }
 
 // HasIdentity reports whether this node stores the record of a RecordEntry.
-func HasIdentity(r fsm.Reader, identity []byte) bool {
-	_, ok := r.Get(once, onceKey(identity))
-	return ok
-}
+func HasIdentity(r fsm.Reader, identity []byte) bool { return once.Has(r, onceKey(identity)) }
 
 // Attachment encodes a record for the entry that stores its message, which supplies stanza, time and archive IDs (Append).
 func Attachment(r Record) []byte {
@@ -236,10 +230,10 @@ func record(tx *fsm.Tx, pb *compliancepb.Record) error {
 
 // insertOnce stores a record under the entry's number, unless one with the same identity is stored.
 func insertOnce(tx *fsm.Tx, pb *compliancepb.Record) error {
-	if _, repeated := tx.Get(once, pb.Once); repeated {
+	if once.Has(tx, pb.Once) {
 		return nil
 	}
-	tx.Put(once, pb.Once, numberKey(tx.Number()))
+	once.Put(tx, pb.Once, tx.Number())
 	return insertAt(tx, tx.Number(), pb)
 }
 
@@ -248,40 +242,36 @@ func insertAt(tx *fsm.Tx, number uint64, pb *compliancepb.Record) error {
 		pb.Time = now
 	}
 	r := recordOf(number, pb)
-	subjects, position := r.subjects(), r.Position().key()
+	subjects := r.subjects()
 	if pb.Type == "" || slices.ContainsFunc(subjects, func(s string) bool { return strings.Contains(s, "\x00") }) {
 		return fault.New(fault.BadRequest, "compliance.record", "", "a record requires a type and valid JIDs")
 	}
-	tx.Insert(Records, numberKey(r.Number), fsm.Encode(pb))
+	Records.Insert(tx, r.Number, pb)
 	for _, s := range subjects {
-		tx.Insert(index, append(fsm.Prefix(s), position...), nil)
+		index.Insert(tx, r.Position().key(s), fsm.None{})
 	}
 	return nil
 }
 
 // Has reports whether this node stores the record with a number.
-func Has(r fsm.Reader, n uint64) bool {
-	_, ok := r.Get(Records, numberKey(n))
-	return ok
-}
+func Has(r fsm.Reader, n uint64) bool { return Records.Has(r, n) }
 
 // Get returns the record with a number, if this node stores it.
 func Get(r fsm.Reader, n uint64) (Record, bool) {
-	var pb compliancepb.Record
-	if !fsm.Load(r, Records, numberKey(n), &pb) {
+	pb, ok := Records.Get(r, n)
+	if !ok {
 		return Record{}, false
 	}
-	return recordOf(n, &pb), true
+	return recordOf(n, pb), true
 }
 
 // Each calls fn for the records from a number on, in order of number, until it returns false. fn may keep the record.
 func Each(r fsm.Reader, from uint64, fn func(*Record) bool) {
-	r.Scan(Records, nil, numberKey(from), func(k, v []byte) bool {
-		var pb compliancepb.Record
-		fsm.Decode(Records, v, &pb)
-		rec := recordOf(binary.BigEndian.Uint64(k), &pb)
-		return fn(&rec)
-	})
+	for n, pb := range Records.Range(r).From(from).All() {
+		if !fn(new(recordOf(n, pb))) {
+			return
+		}
+	}
 }
 
 // ID returns the form in which users see a position.

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"slices"
 	"time"
 
@@ -17,22 +16,17 @@ var (
 
 // EachPostdated calls fn for the records that are dated after now, in order of position, until it returns false.
 func EachPostdated(r fsm.Reader, now time.Time, fn func(*Record) bool) {
-	all := fsm.Prefix("")
-	r.Scan(index, all, slices.Concat(all, Position{Time: now.Add(time.Microsecond)}.key()), func(k, _ []byte) bool {
-		record, ok := Get(r, binary.BigEndian.Uint64(k[len(k)-8:]))
-		return !ok || fn(&record)
-	})
+	eachIndexed(r, index.Range(r, "").From(Position{Time: now.Add(time.Microsecond)}.key("")), fn)
 }
 
 // Redate changes a record's time. The module of the message archive calls it, so that a record keeps the time of its message.
 func Redate(tx *fsm.Tx, r *Record, to time.Time) {
-	var pb compliancepb.Record
-	fsm.Load(tx, Records, numberKey(r.Number), &pb)
+	pb := Records.Value(tx, r.Number)
 	pb.Time = to.UnixMicro()
-	tx.Save(Records, numberKey(r.Number), &pb)
+	Records.Put(tx, r.Number, pb)
 	for _, s := range r.subjects() {
-		tx.Delete(index, append(fsm.Prefix(s), r.Position().key()...))
-		tx.Put(index, append(fsm.Prefix(s), Position{to, r.Number}.key()...), nil)
+		index.Delete(tx, r.Position().key(s))
+		index.Add(tx, Position{to, r.Number}.key(s))
 	}
 }
 
@@ -42,15 +36,13 @@ func redate(tx *fsm.Tx, now time.Time) (bool, error) {
 	switch {
 	case renamedAfter(tx, now):
 		return false, tx.CannotRedate(user.HolderChangeAhead)
-	case fsm.AnyRow(tx, released, func(h *compliancepb.Hold) bool { return h.Time > now.UnixNano() }): // it would cover a new hold of that name
+	case released.Range(tx).Any(func(h *compliancepb.Hold) bool { return h.Time > now.UnixNano() }): // it would cover a new hold of that name
 		return false, tx.CannotRedate(releaseAhead)
 	case slices.ContainsFunc(Gaps(tx, RecordingOff), gapAhead): // it would hide the next gaps
 		return false, tx.CannotRedate(recordingAhead)
 	}
-	fsm.UpdateRows(tx, LimitTable, func(l *compliancepb.Limit) bool { return fsm.Lower(now.UnixNano(), &l.Since) })
-	tx.Scan(members, nil, nil, func(k, v []byte) bool {
-		key := fsm.SplitKey(k)
-		was := memberOf(key[1], v)
+	LimitTable.Range(tx).Update(tx, func(l *compliancepb.Limit) bool { return fsm.Lower(now.UnixNano(), &l.Since) })
+	for key, was := range members.All(tx) {
 		m := was
 		for _, t := range []*time.Time{&m.Until, &m.From, &m.Since} {
 			if t.After(now) && !t.Equal(never) {
@@ -58,17 +50,17 @@ func redate(tx *fsm.Tx, now time.Time) (bool, error) {
 			}
 		}
 		if m != was {
-			m.save(tx, key[0])
+			members.Put(tx, key, m)
 		}
-		return true
-	})
+	}
 	return false, nil
 }
 
-func renamedAfter(r fsm.Reader, now time.Time) (found bool) {
-	r.Scan(formerNames, nil, nil, func(k, old []byte) bool {
-		found = len(old) > 0 && int64(binary.BigEndian.Uint64(k[len(k)-8:])) > now.UnixNano()
-		return !found
-	})
-	return found
+func renamedAfter(r fsm.Reader, now time.Time) bool {
+	for key, old := range formerNames.All(r) {
+		if old != "" && renames.DecodeKey(key).Time > now.UnixNano() {
+			return true
+		}
+	}
+	return false
 }

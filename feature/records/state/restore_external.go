@@ -2,6 +2,7 @@ package state
 
 import (
 	"cmp"
+	"encoding/binary"
 	"slices"
 	"time"
 
@@ -17,18 +18,22 @@ import (
 // externalSetting names the servers of the external store.
 const externalSetting = "postgresql.servers"
 
-var (
-	adoptionKey = []byte("adoption")
-	recordedKey = []byte("recorded")
+// Keys of facts.
+const (
+	adoptionKey = "adoption"
+	recordedKey = "recorded"
 )
+
+// adoptionRows has one row, at adoptionKey.
+var adoptionRows = facts.As[string, *compliancepb.Adoption]()
 
 // Adoption is the range of numbers whose records are still to be adopted.
 type Adoption struct{ Next, End uint64 }
 
 // AdoptionOf returns the progress of the adoption; false if the cluster was restored and has not adopted the holds yet.
 func AdoptionOf(control fsm.Reader) (Adoption, bool) {
-	var row compliancepb.Adoption
-	if fsm.Load(control, facts, adoptionKey, &row); row.Restored != restoredAt(control) {
+	row := adoptionRows.Value(control, adoptionKey)
+	if row.Restored != restoredAt(control) {
 		return Adoption{}, !HasGuard(control)
 	}
 	return Adoption{row.Next, row.End}, true
@@ -54,23 +59,20 @@ func RecordedEntry() *log.Entry {
 }
 
 // RecordedNoted reports whether a RecordedEntry was applied.
-func RecordedNoted(control fsm.Reader) bool {
-	_, ok := control.Get(facts, recordedKey)
-	return ok
-}
+func RecordedNoted(control fsm.Reader) bool { return facts.Has(control, recordedKey) }
 
 // MayLinkFiles reports whether records or holds may protect files. A handler then leaves their deletion to a Guard.
 func MayLinkFiles(tx *fsm.Tx) bool {
-	return len(fsm.Keys(tx, HoldTable, nil)) > 0 || tx.Version() >= GuardSince && (RecordedNoted(tx) || Enabled.Get(tx, 0) || AwaitsAdoption(tx))
+	return !HoldTable.Range(tx).Empty() || tx.Version() >= GuardSince && (RecordedNoted(tx) || Enabled.Get(tx, 0) || AwaitsAdoption(tx))
 }
 
 func storeFact(tx *fsm.Tx, body *compliancepb.Fact) error {
 	if body.Recorded {
-		tx.Put(facts, recordedKey, []byte{1})
+		facts.Put(tx, recordedKey, []byte{1})
 	}
 	if a := body.Adoption; a != nil {
 		a.Restored = restoredAt(tx)
-		tx.Save(facts, adoptionKey, a)
+		adoptionRows.Put(tx, adoptionKey, a)
 	}
 	return nil
 }
@@ -78,8 +80,8 @@ func storeFact(tx *fsm.Tx, body *compliancepb.Fact) error {
 // Released reports whether the hold that was created with a name at a time has been released. A hold that is
 // neither in effect nor released was lost in a restore.
 func Released(control fsm.Reader, name string, created time.Time) bool {
-	var row compliancepb.Hold
-	return fsm.Load(control, released, []byte(name), &row) && row.Time >= created.UnixNano()
+	row, ok := released.Get(control, name)
+	return ok && row.Time >= created.UnixNano()
 }
 
 // AdoptHoldEntry puts a hold of the external store in effect, or adds its JIDs to the hold with that name, unless it has been released.
@@ -89,7 +91,7 @@ func AdoptHoldEntry(h Hold) *log.Entry {
 }
 
 func adoptHold(tx *fsm.Tx, e *log.Entry) error {
-	var in, row compliancepb.Hold
+	var in compliancepb.Hold
 	if err := e.Unmarshal(&in); err != nil {
 		return err
 	}
@@ -99,12 +101,13 @@ func adoptHold(tx *fsm.Tx, e *log.Entry) error {
 	if Released(tx, in.Name, time.Unix(0, in.Time)) {
 		return nil
 	}
-	if !fsm.Load(tx, HoldTable, []byte(in.Name), &row) {
+	row, exists := HoldTable.Get(tx, in.Name)
+	if !exists {
 		row.Name, row.Reason, row.By = in.Name, in.Reason, in.By
 	}
-	addJIDs(tx, &row, in.Jids)
+	addJIDs(tx, row, in.Jids)
 	row.Time, row.Revision, row.Secured = max(row.Time, in.Time), tx.Index(), false
-	tx.Save(HoldTable, []byte(row.Name), &row)
+	HoldTable.Put(tx, row.Name, row)
 	return nil
 }
 
@@ -118,7 +121,7 @@ func AdoptRecordEntry(r Record) *log.Entry {
 func AdoptCopyEntry(r Record) *log.Entry {
 	r.Archive, r.Preserved = cmp.Or(r.Archive, r.Number), true
 	pb := r.encode()
-	pb.Once = Position{r.Time, r.Archive}.key()
+	pb.Once = binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, r.Position().micros()), r.Archive)
 	return log.New(log.RecordAdopt, &compliancepb.Adopted{Record: pb})
 }
 

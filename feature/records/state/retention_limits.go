@@ -100,7 +100,7 @@ func Limits(control fsm.Reader, now time.Time) (all []Limit) {
 	for _, name := range LimitSettings() {
 		all = append(all, SettingLimit(control, name, now))
 	}
-	_, tracked := control.Get(LimitTable, []byte(Retention.Name()))
+	tracked := LimitTable.Has(control, Retention.Name())
 	for _, r := range Rules(control) {
 		l := Limit{Name: RuleName(r.Scope, r.Name), Title: r.Title, Wanted: int64(r.Period), Applied: NoRule}
 		if !l.load(control) && !tracked && !JustRestored(control, now) {
@@ -108,8 +108,8 @@ func Limits(control fsm.Reader, now time.Time) (all []Limit) {
 		}
 		all = append(all, l)
 	}
-	for _, key := range fsm.Keys(control, LimitTable, nil) {
-		l := Limit{Name: string(key), Wanted: NoRule}
+	for name := range LimitTable.Keys(control) {
+		l := Limit{Name: name, Wanted: NoRule}
 		isLimit := !strings.HasPrefix(l.Name, servedPrefix) && !strings.HasPrefix(l.Name, releasePrefix)
 		if isLimit && !slices.ContainsFunc(all, func(other Limit) bool { return other.Name == l.Name }) {
 			l.load(control)
@@ -146,8 +146,8 @@ func SettingLimit(control fsm.Reader, name string, now time.Time) Limit {
 // load reads the limit's row, if there is one. A restore makes every period unlimited, because the backup may be older than
 // an extension or a legal hold: the periods return like any other change, after the grace period.
 func (l *Limit) load(control fsm.Reader) bool {
-	var row compliancepb.Limit
-	if !fsm.Load(control, LimitTable, []byte(l.Name), &row) {
+	row, ok := LimitTable.Get(control, l.Name)
+	if !ok {
 		return false
 	}
 	if l.Applied = row.Applied; l.Title == "" {
@@ -203,10 +203,10 @@ func storeLimits(tx *fsm.Tx, body *compliancepb.Limits) error {
 		switch rule, isRule := (Limit{Name: row.Name}).Rule(NoRule); {
 		case row.Name == "":
 		case isRule && row.Wanted == NoRule && row.Applied == NoRule:
-			tx.Delete(LimitTable, []byte(row.Name))
+			LimitTable.Delete(tx, row.Name)
 			dropMembers(tx, rule.Scope, rule.Name)
 		default:
-			tx.Save(LimitTable, []byte(row.Name), row)
+			LimitTable.Put(tx, row.Name, row)
 		}
 	}
 	return nil

@@ -41,25 +41,25 @@ func RemoveRuleEntry(scope, name string) *log.Entry {
 
 // Rules returns all rules.
 func Rules(control fsm.Reader) (all []Rule) {
-	for _, r := range fsm.Rows[compliancepb.Rule](control, RuleTable, nil) {
+	for r := range RuleTable.Values(control) {
 		all = append(all, Rule{r.Scope, r.Name, r.Title, time.Duration(r.Period)})
 	}
 	return all
 }
 
 func setRule(tx *fsm.Tx, body *compliancepb.Rule) error {
-	key := fsm.Key(body.Scope, body.Name)
-	_, exists := tx.Get(RuleTable, key)
+	key := ruleKey{body.Scope, body.Name}
+	exists := RuleTable.Has(tx, key)
 	switch {
 	case body.Scope != Domain && body.Scope != Group || body.Name == "" || strings.Contains(body.Name, "\x00") || body.Period < 0:
 		return fault.New(fault.BadRequest, "compliance.rule", body.Name, "a retention rule requires a domain or group and a period")
 	case !body.Remove:
-		tx.Save(RuleTable, key, body)
+		RuleTable.Put(tx, key, body)
 		return nil
 	case !exists:
 		return fault.New(fault.NotFound, "compliance.rule", body.Name, "there is no retention rule for this "+body.Scope)
 	}
-	tx.Delete(RuleTable, key)
+	RuleTable.Delete(tx, key)
 	dropMembers(tx, body.Scope, body.Name)
 	return nil
 }

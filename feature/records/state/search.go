@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"math"
 	"slices"
 
@@ -146,14 +145,7 @@ func (s *search) candidates() (ranges []gramindex.Range, few bool) {
 	count := 0
 	for part := range s.selection.Candidates(gramindex.Range{To: gramindex.Key{Low: math.MaxUint64}}) {
 		before := count
-		s.r.Scan(Records, nil, numberKey(part.From.Low), func(k, _ []byte) bool {
-			if binary.BigEndian.Uint64(k) >= part.To.Low {
-				return false
-			}
-
-			count++
-			return count <= maxCandidates
-		})
+		count += Records.Range(s.r).From(part.From.Low).Before(part.To.Low).Limit(maxCandidates + 1 - count).Count()
 
 		if count > maxCandidates {
 			return nil, false

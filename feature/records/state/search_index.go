@@ -1,13 +1,11 @@
 package state
 
 import (
-	"encoding/binary"
 	"fmt"
 	"iter"
 	"slices"
 	"strings"
 
-	"muster/feature/records/state/compliancepb"
 	"muster/fsm"
 	"muster/internal/gramindex"
 	"muster/log"
@@ -19,14 +17,13 @@ import (
 const SearchIndexDir = "search/log"
 
 // adoptions has the number of the last entry that stored a record below its own number, which outdates the search index.
-var (
-	adoptions = fsm.NewTable[[]byte, []byte]("compliance.adoptions", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
-	lastKey   = []byte("last")
-)
+var adoptions = fsm.NewTable[string, uint64]("compliance.adoptions", fsm.Impersonal).Since(log.SearchIndex).Unwatched()
+
+const lastKey = "last"
 
 func noteAdoption(tx *fsm.Tx) {
 	if tx.Version() >= log.SearchIndex {
-		tx.Put(adoptions, lastKey, numberKey(tx.Number()))
+		adoptions.Put(tx, lastKey, tx.Number())
 	}
 }
 
@@ -37,8 +34,11 @@ func SearchIndex(r fsm.Reader) gramindex.Series {
 		return gramindex.Series{}
 	}
 
-	revision, _ := r.Get(adoptions, lastKey)
-	return gramindex.Series{Files: files, Dir: fmt.Sprintf("%s/%s-%x", SearchIndexDir, gramindex.Format, revision), Applied: r.Index()}
+	revision := ""
+	if n, ok := adoptions.Get(r, lastKey); ok {
+		revision = fmt.Sprintf("%016x", n)
+	}
+	return gramindex.Series{Files: files, Dir: fmt.Sprintf("%s/%s-%s", SearchIndexDir, gramindex.Format, revision), Applied: r.Index()}
 }
 
 // Bits of the terms. Nearly every record has a pair of its own, so that takes few.
@@ -123,15 +123,17 @@ func (q *Query) pairTerms() (pairs []gramindex.Term) {
 func Indexable(r fsm.Reader, from uint64) iter.Seq[*Record] {
 	return func(yield func(*Record) bool) {
 		var rec Record
-		r.Scan(Records, nil, numberKey(from), func(k, v []byte) bool {
-			rec = Record{Number: binary.BigEndian.Uint64(k)}
-			rec.decodeIndexed(v)
-			return yield(&rec)
-		})
+		for n, row := range storedRecords.Range(r).From(from).All() {
+			rec = Record{Number: n}
+			rec.decodeIndexed(row)
+			if !yield(&rec) {
+				return
+			}
+		}
 	}
 }
 
-// decodeIndexed avoids the allocations of fsm.Decode. The numbers are those of compliancepb.Record.
+// decodeIndexed avoids the allocations of Records.Decode. The numbers are those of compliancepb.Record.
 func (r *Record) decodeIndexed(row []byte) {
 	text := string(row)
 	fsm.EachField(Records, row, func(f fsm.Field) {
@@ -152,9 +154,8 @@ func (r *Record) decodeIndexed(row []byte) {
 		case 8:
 			r.XML = row[f.Start:f.End]
 		case 15:
-			var transfer compliancepb.Transfer
-			fsm.Decode(Records, row[f.Start:f.End], &transfer)
-			r.Transfer = &Transfer{Name: transfer.Name}
+			name := fsm.FindField(Records, row[f.Start:f.End], 1)
+			r.Transfer = &Transfer{Name: value[name.Start:name.End]}
 		}
 	})
 }

@@ -33,9 +33,9 @@
 package state
 
 import (
-	"encoding/binary"
 	"time"
 
+	"muster/feature/records/state/compliancepb"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/log"
@@ -54,23 +54,39 @@ var (
 
 // Tables of the message log.
 var (
-	Records = fsm.NewTable[[]byte, []byte]("compliance.records", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // number → Record
-	index   = fsm.NewTable[[]byte, []byte]("compliance.index", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)       // bare JID, file ID or "", position → empty
-	once    = fsm.NewTable[[]byte, []byte]("compliance.once", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)        // Record.once → number
-	Cursors = fsm.NewTable[[]byte, []byte]("compliance.cursor", fsm.Impersonal).Since(Since)                                // the Cursor and the Journal
+	Records = fsm.NewTable[uint64, *compliancepb.Record]("compliance.records", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // by number
+	index   = fsm.NewTable[indexKey, fsm.None]("compliance.index", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since)
+	once    = fsm.NewTable[[]byte, uint64]("compliance.once", fsm.Naming(fsm.WithRecord, fsm.Internal)).Since(Since) // Record.once → number
+	Cursors = fsm.NewTable[string, []byte]("compliance.cursor", fsm.Impersonal).Since(Since)                         // see cursorRows and journalRows
 )
 
 // Tables of the control log. They outlive the users that they name.
 var (
-	HoldTable   = fsm.NewTable[[]byte, []byte]("compliance.holds", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since)   // name → Hold
-	RuleTable   = fsm.NewTable[[]byte, []byte]("compliance.rules", fsm.Impersonal).Since(Since)                                 // scope, name → Rule
-	members     = fsm.NewTable[[]byte, []byte]("compliance.members", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // group ID, bare JID → the times of a Member
-	formerNames = fsm.NewTable[[]byte, []byte]("compliance.renames", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)   // new JID, time → old JID; and "", old JID, new JID → empty
-	exports     = fsm.NewTable[[]byte, []byte]("compliance.exports", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // ID → Export
+	HoldTable   = fsm.NewTable[string, *compliancepb.Hold]("compliance.holds", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // by name
+	RuleTable   = fsm.NewTable[ruleKey, *compliancepb.Rule]("compliance.rules", fsm.Impersonal).Since(Since)
+	members     = fsm.NewTable[memberKey, memberRow]("compliance.members", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since)
+	formerNames = fsm.NewTable[[]byte, string]("compliance.renames", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(Since)                 // see renames and renameLinks
+	exports     = fsm.NewTable[uint64, *compliancepb.Export]("compliance.exports", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(Since) // by ID
 
-	LimitTable = fsm.NewTable[[]byte, []byte]("compliance.limits", fsm.Impersonal).Since(GuardSince)                                 // setting or rule → Limit; and servedPrefix, releasePrefix
-	released   = fsm.NewTable[[]byte, []byte]("compliance.released", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(GuardSince) // name → Hold with the time of its release
-	facts      = fsm.NewTable[[]byte, []byte]("compliance.facts", fsm.Impersonal).Since(GuardSince)                                  // adoptionKey → Adoption; recordedKey → 1
+	LimitTable = fsm.NewTable[string, *compliancepb.Limit]("compliance.limits", fsm.Impersonal).Since(GuardSince)                                // by setting or rule; and servedPrefix, releasePrefix
+	released   = fsm.NewTable[string, *compliancepb.Hold]("compliance.released", fsm.Naming(fsm.WithRecord, fsm.Confidential)).Since(GuardSince) // by name, with the time of its release
+	facts      = fsm.NewTable[string, []byte]("compliance.facts", fsm.Impersonal).Since(GuardSince)                                              // see adoptionRows; recordedKey → 1
+)
+
+// Views for scans that must not decode each row or copy the subject of each key.
+var (
+	storedRecords = Records.As[uint64, []byte]()
+	storedIndex   = index.Bytes()
+)
+
+type indexKey struct {
+	Subject        string // bare JID, fileSubject or ""
+	Micros, Number uint64 // the Position
+}
+
+type (
+	ruleKey   struct{ Scope, Name string }
+	memberKey struct{ Group, JID string }
 )
 
 const moduleName = "feature/records/state"
@@ -102,8 +118,6 @@ func Module() fsm.Module {
 		ContactRenamed:   fsm.ForContacts(renameUser),
 	}
 }
-
-func numberKey(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 func timeOf(nanoseconds int64) time.Time {
 	if nanoseconds == 0 {

@@ -18,8 +18,8 @@ const (
 )
 
 var (
-	kept     = fsm.NewTable[[]byte, []byte]("reports.kept", fsm.Naming(fsm.AfterPeriod, fsm.Confidential))     // id → Kept
-	contents = fsm.NewTable[[]byte, []byte]("reports.contents", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // id → packed report
+	kept     = fsm.NewTable[string, *reportspb.Kept]("reports.kept", fsm.Naming(fsm.AfterPeriod, fsm.Confidential)) // by ID
+	contents = fsm.NewTable[string, []byte]("reports.contents", fsm.Naming(fsm.AfterPeriod, fsm.Confidential))      // ID → packed report
 )
 
 // Kept is a stored report without its content.
@@ -42,25 +42,25 @@ func DropEntry(id string) *log.Entry {
 
 // AllKept returns the stored reports, the latest first.
 func AllKept(r fsm.Reader) (all []Kept) {
-	for k, row := range fsm.Rows[reportspb.Kept](r, kept, nil) {
-		all = append(all, Kept{string(k), row.Kind, row.By, int(row.Rows), time.Unix(0, row.Time).UTC(), row.Size})
+	for k, row := range kept.All(r) {
+		all = append(all, Kept{k, row.Kind, row.By, int(row.Rows), time.Unix(0, row.Time).UTC(), row.Size})
 	}
 	slices.SortStableFunc(all, func(a, b Kept) int { return b.Time.Compare(a.Time) })
 	return all
 }
 
 // Content returns a stored report as it was packed.
-func Content(r fsm.Reader, id string) ([]byte, bool) { return r.Get(contents, []byte(id)) }
+func Content(r fsm.Reader, id string) ([]byte, bool) { return contents.Get(r, id) }
 
 func keep(tx *fsm.Tx, body *reportspb.Keep) error {
-	if _, taken := tx.Get(kept, []byte(body.Id)); taken {
+	if kept.Has(tx, body.Id) {
 		return fault.New(fault.Conflict, "report.keep", body.Id, "there is a report of this name already")
 	}
 	if body.Id == "" || len(body.Id) > maxName || len(body.Kind) > maxName || len(body.Content) == 0 {
 		return fault.New(fault.BadRequest, "report.keep", body.Id, "a report has a name and a content")
 	}
-	tx.Save(kept, []byte(body.Id), &reportspb.Kept{Kind: body.Kind, By: body.By, Rows: body.Rows, Time: tx.Time().UnixNano(), Size: uint64(len(body.Content))})
-	tx.Put(contents, []byte(body.Id), body.Content)
+	kept.Put(tx, body.Id, &reportspb.Kept{Kind: body.Kind, By: body.By, Rows: body.Rows, Time: tx.Time().UnixNano(), Size: uint64(len(body.Content))})
+	contents.Put(tx, body.Id, body.Content)
 	var bytes uint64
 	for i, k := range AllKept(tx) {
 		if bytes += k.Size; i > 0 && (i >= MaxKept || bytes > MaxKeptBytes) {
@@ -71,7 +71,7 @@ func keep(tx *fsm.Tx, body *reportspb.Keep) error {
 }
 
 func drop(tx *fsm.Tx, body *reportspb.Drop) error {
-	if _, ok := tx.Get(kept, []byte(body.Id)); !ok {
+	if !kept.Has(tx, body.Id) {
 		return fault.New(fault.NotFound, "report.drop", body.Id, "there is no such report")
 	}
 	remove(tx, body.Id)
@@ -79,6 +79,6 @@ func drop(tx *fsm.Tx, body *reportspb.Drop) error {
 }
 
 func remove(tx *fsm.Tx, id string) {
-	tx.Delete(kept, []byte(id))
-	tx.Delete(contents, []byte(id))
+	kept.Delete(tx, id)
+	contents.Delete(tx, id)
 }

@@ -25,7 +25,9 @@ const (
 	maxID       = 200  // bytes of a reason, and of a message's id
 )
 
-var reports = fsm.NewTable[[]byte, *reportspb.Row]("reports.reports", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)) // reporter, reported → Row
+var reports = fsm.NewTable[reportKey, *reportspb.Row]("reports.reports", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))
+
+type reportKey struct{ Reporter, Reported string }
 
 // Module returns the module of reports.
 func Module() fsm.Module {
@@ -64,12 +66,11 @@ func CloseEntry(reporter, reported jid.JID) *log.Entry {
 func cut(s string, most int) string { return fsm.Text(s[:min(len(s), most)]) }
 
 // List returns all reports, the latest first.
-func List(r fsm.Reader) []Report { return list(r, nil) }
+func List(r fsm.Reader) []Report { return list(r) }
 
-func list(r fsm.Reader, prefix []byte) (all []Report) {
-	for k, row := range fsm.Rows[reportspb.Row](r, reports, prefix) {
-		parts := fsm.SplitKey(k)
-		all = append(all, Report{jid.MustParse(parts[0]), jid.MustParse(parts[1]), row.Reason, row.Text, row.Messages, time.Unix(0, row.Time).UTC()})
+func list(r fsm.Reader, reporter ...string) (all []Report) {
+	for key, row := range reports.All(r, reporter...) {
+		all = append(all, Report{jid.MustParse(key.Reporter), jid.MustParse(key.Reported), row.Reason, row.Text, row.Messages, time.Unix(0, row.Time).UTC()})
 	}
 	slices.SortStableFunc(all, func(a, b Report) int { return b.Time.Compare(a.Time) })
 	return all
@@ -80,24 +81,24 @@ func put(tx *fsm.Tx, body *reportspb.Put) error {
 	if err != nil || !user.Exists(tx, body.Reporter) {
 		return fault.New(fault.NotFound, "report.put", body.Reporter, "there is no such user")
 	}
-	key := fsm.Key(body.Reporter, reported.String())
+	key := reportKey{body.Reporter, reported.String()}
 	if body.Reason == "" {
-		if _, ok := tx.Get(reports, key); !ok {
+		if !reports.Has(tx, key) {
 			return fault.New(fault.NotFound, "report.put", body.Reported, "there is no such report")
 		}
-		tx.Delete(reports, key)
+		reports.Delete(tx, key)
 		return nil
 	}
-	tx.Save(reports, key, &reportspb.Row{Reason: body.Reason, Text: body.Text, Messages: body.Messages, Time: tx.Time().UnixNano()})
-	if all := list(tx, fsm.Prefix(body.Reporter)); len(all) > MaxReports {
-		tx.Delete(reports, fsm.Key(body.Reporter, all[len(all)-1].Reported.String()))
+	reports.Put(tx, key, &reportspb.Row{Reason: body.Reason, Text: body.Text, Messages: body.Messages, Time: tx.Time().UnixNano()})
+	if all := list(tx, body.Reporter); len(all) > MaxReports {
+		reports.Delete(tx, reportKey{body.Reporter, all[len(all)-1].Reported.String()})
 	}
 	return nil
 }
 
 func forget(tx *fsm.Tx, name string) error {
-	for _, r := range list(tx, fsm.Prefix(name)) {
-		tx.Delete(reports, fsm.Key(name, r.Reported.String()))
+	for _, r := range list(tx, name) {
+		reports.Delete(tx, reportKey{name, r.Reported.String()})
 	}
 	return nil
 }
