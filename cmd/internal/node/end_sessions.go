@@ -63,14 +63,13 @@ func (n *Node) terminateSessions(ctx context.Context, who jid.JID) error {
 
 func (n *Node) sessionRecords(who jid.JID) (all []message.Session) {
 	user := who.Bare().Append(nil)
-	n.router.Messages().Scan(message.Sessions, nil, nil, func(_, record []byte) bool {
+	for record := range message.Sessions.Bytes().Values(n.router.Messages()) {
 		if !bytes.Contains(record, user) { // saves decoding the other users' records
-			return true
+			continue
 		}
-		if s := message.DecodeSession(record); s.User == string(user) && (who.IsBare() || s.Resource == who.Resource) {
+		if s := message.SessionOf(message.Sessions.Decode(record)); s.User == string(user) && (who.IsBare() || s.Resource == who.Resource) {
 			all = append(all, s)
 		}
-		return true
-	})
+	}
 	return all
 }

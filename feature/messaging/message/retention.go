@@ -83,17 +83,20 @@ func (t *Retention) ControlChanges(changes []fsm.Change) {
 		switch {
 		case c.Table == user.TombstoneTable && c.After == nil:
 			t.mu.Lock()
-			delete(t.deleted, string(c.Key))
+			delete(t.deleted, user.TombstoneTable.KeyOf(c))
 			t.mu.Unlock()
 		case c.Table == user.TombstoneTable:
 			t.wake.Send()
-		case (c.Table == user.RenameTable || c.Table == user.ClosingTable) && c.After != nil:
-			kept[string(c.Key)] = true
+		case c.Table == user.RenameTable && c.After != nil:
+			kept[user.RenameTable.KeyOf(c)] = true
+			t.wake.Send()
+		case c.Table == user.ClosingTable && c.After != nil:
+			kept[user.ClosingTable.KeyOf(c)] = true
 			t.wake.Send()
 		}
 	}
 	for _, c := range changes {
-		if c.Table != user.Table || c.After != nil || kept[string(c.Key)] {
+		if c.Table != user.Table || c.After != nil || kept[user.Table.KeyOf(c)] {
 			continue
 		}
 		if _, was, _, _ := user.DecodeChange(c); was != nil && was.Locked {
@@ -101,7 +104,8 @@ func (t *Retention) ControlChanges(changes []fsm.Change) {
 		}
 		before := state.Last(t.Messages) + 1
 		t.mu.Lock()
-		if t.deleted[string(c.Key)] = before; len(t.deleted) > maxDeleted {
+		t.deleted[user.Table.KeyOf(c)] = before
+		if len(t.deleted) > maxDeleted {
 			t.deleted, t.all = map[string]uint64{}, true
 		}
 		t.mu.Unlock()

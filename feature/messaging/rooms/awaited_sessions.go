@@ -53,7 +53,7 @@ func readAwaited(r *router.Router, id uint64) awaitedSession {
 type awaitedSessions struct{ byID sync.Map } // of func() awaitedSession
 
 func (a *awaitedSessions) watch(reg *router.Registry) {
-	reg.Watch(message.Sessions, func(c fsm.Change) { a.byID.Delete(message.SessionID(c.Key)) })
+	reg.Watch(message.Sessions, func(c fsm.Change) { a.byID.Delete(message.Sessions.KeyOf(c)) })
 	reg.Watch(user.Table, func(fsm.Change) { a.byID.Clear() })
 	reg.Watch(cluster.NodeTable, func(c fsm.Change) {
 		if !sameProcess(c) {

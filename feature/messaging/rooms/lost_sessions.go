@@ -62,7 +62,7 @@ func (c *changedSessions) swap(next map[uint64]bool) map[uint64]bool {
 }
 
 func (l *lostSessions) watch(reg *router.Registry) {
-	reg.Watch(message.Sessions, func(c fsm.Change) { l.changed.add(message.SessionID(c.Key)) })
+	reg.Watch(message.Sessions, func(c fsm.Change) { l.changed.add(message.Sessions.KeyOf(c)) })
 }
 
 // in returns a room's sessions whose node is down, and those of the unreported JIDs that are being resumed:
@@ -108,10 +108,9 @@ func (l *lostSessions) scan(messages fsm.Reader, up map[uint32]uint64) {
 	l.byID = map[uint64][]lostSeat{}
 	l.byRoom = map[string]map[uint64]*lostSeat{}
 
-	messages.Scan(message.Sessions, nil, nil, func(_, record []byte) bool {
-		l.add(message.DecodeSession(record))
-		return true
-	})
+	for row := range message.Sessions.Values(messages) {
+		l.add(message.SessionOf(row))
+	}
 }
 
 func (l *lostSessions) add(s message.Session) {
