@@ -99,7 +99,7 @@ func (f *Feature) show(c *router.Ctx, n *notice) {
 		if !at.Available() || n.deniedTo(c.Router(), at.JID) {
 			continue
 		}
-		if n.session == 0 && !n.client && f.showsOwnDuty(at, n.from.Bare()) {
+		if n.session == 0 && !n.client && f.showsOwnDerived(at, n.from.Bare()) {
 			continue
 		}
 		if !accepts(c, at, n.from) {

@@ -46,7 +46,7 @@ type Feature struct {
 	complete  []Completer
 	reg       *router.Registry
 	absences  *absence.Feature
-	duties    Duties
+	derived   Derived
 	choices   choices.Store
 	temporary TemporarySubscriptions
 	audience  *audience

@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 )

@@ -44,7 +44,9 @@ import (
 	"muster/feature/messaging/carbons"
 	"muster/feature/messaging/displayed"
 	"muster/feature/messaging/duties"
+	dutyavailability "muster/feature/messaging/duties/availability"
 	dutyconversations "muster/feature/messaging/duties/conversations"
+	dutystate "muster/feature/messaging/duties/state"
 	"muster/feature/messaging/inbox"
 	"muster/feature/messaging/membership"
 	"muster/feature/messaging/message"
@@ -130,7 +132,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	chosen := choices.In(pep.PrivateNode(choices.Node))
 	absences := absence.New(chosen)
 	presences := composed.New(absences, chosen)
-	interruptions := interruption.New(presences, chosen)
+	interruptions := interruption.New(presences, chosen, duties.OnCallFor)
 	meetings := calendar.New(presences)
 	deskPhones := callcontrol.New()
 	messages, groups := message.New(archive.Keeps), rooms.New()
@@ -161,7 +163,8 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	availability.UseChoices(chosen)
 	availability.UseRecorder(records.Recorder())
 	presences.UseDelivery(availability)
-	availability.UseDuties(presences)
+	availability.UseDerived(presences)
+	dutyPresence := dutyavailability.New(presences, absences, availability)
 	queue.OnSent(availability.Sent)
 	rules.OnRules(availability.ApplyRules)
 	adHoc := temporary.New(presences, nodes)
@@ -177,7 +180,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	people.UsePeers(relayed)
 	uploads.UseMesh(relayed)
 	rosters := roster.New()
-	userGroups := usergroups.New(blockingstate.EachWallGroup, roomstate.EachGroup)
+	userGroups := usergroups.New(blockingstate.EachWallGroup, roomstate.EachGroup, dutystate.EachGroup)
 	ldap := directory.New(peers, userGroups, directory.Dependents{Walls: []fsm.AnyTable{blockingstate.Walls, blockingstate.PeerWalls}, Push: pushstate.Services})
 	staff.UseLDAP(ldap)
 	accounts.UseLDAPWalls(ldap.PrepareImport)
@@ -208,6 +211,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 
 		availability,
 		presences,
+		dutyPresence,
 		absences,
 		interruptions,
 		meetings,

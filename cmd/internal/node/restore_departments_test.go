@@ -4,8 +4,8 @@ import (
 	"time"
 
 	details "muster/feature/identity/details/state"
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/config"
 	"muster/fsm/user"

@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/user"
 	"muster/internal/jid"

@@ -7,7 +7,7 @@ import (
 	"strings"
 	"testing"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"

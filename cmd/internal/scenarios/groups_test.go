@@ -12,6 +12,7 @@ import (
 	"muster/feature/identity/groups"
 	"muster/feature/identity/groups/state"
 	roles "muster/feature/identity/roles/state"
+	dutystate "muster/feature/messaging/duties/state"
 	roomstate "muster/feature/messaging/rooms/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm/config"
@@ -241,7 +242,7 @@ func TestLargeGroupIsNoRoster(t *testing.T) {
 		if want := "[2100 true [] 2099 true [p1@example.com]]"; fmt.Sprint(got) != want {
 			t.Errorf("got %v, want %s", got, want)
 		}
-		if n := groups.New(blockingstate.EachWallGroup, roomstate.EachGroup).Compare(w.machine, state.LDAP, []person.Group{all, team}, false).Changes(); n != 0 {
+		if n := groups.New(blockingstate.EachWallGroup, roomstate.EachGroup, dutystate.EachGroup).Compare(w.machine, state.LDAP, []person.Group{all, team}, false).Changes(); n != 0 {
 			t.Errorf("an unchanged synchronization has %d changes", n)
 		}
 		for i := range all.Members[3:] {

@@ -10,8 +10,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	messaging "muster/feature/messaging/message"
 	message "muster/feature/messaging/message/state"
 	rooms "muster/feature/messaging/rooms/state"

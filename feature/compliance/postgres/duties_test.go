@@ -9,8 +9,8 @@ import (
 	"testing"
 	"time"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	message "muster/feature/messaging/message/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm/user"

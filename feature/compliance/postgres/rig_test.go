@@ -15,8 +15,8 @@ import (
 	"github.com/jackc/pgx/v5"
 
 	"muster/feature/compliance/postgres/postgrestest"
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	message "muster/feature/messaging/message/state"
 	rooms "muster/feature/messaging/rooms/state"
 	compliance "muster/feature/records/state"

@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/fsm"
 	"muster/internal/jid"
 )

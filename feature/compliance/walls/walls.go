@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"muster/feature/contacts/blocking/state"
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	peers "muster/feature/identity/peers/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/feature/peering"
 	"muster/fsm"
 	"muster/fsm/user"

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"muster/feature/filetransfer/files/state"
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/fsm/user"

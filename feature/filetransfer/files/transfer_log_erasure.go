@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"muster/feature/filetransfer/files/state"
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/feature/records/ownerless"
 	"muster/fsm"

@@ -16,8 +16,8 @@ import (
 
 // Feature has the operations on groups.
 type Feature struct {
-	r            *router.Router
-	walls, rooms References
+	r                    *router.Router
+	walls, rooms, duties References
 
 	mu      sync.Mutex
 	index   uint64 // of the control log, when summary was computed
@@ -30,8 +30,10 @@ type summary struct {
 	problems            []string
 }
 
-// New returns the feature. A group that ethical walls or MUC rooms refer to cannot be deleted.
-func New(walls, rooms References) *Feature { return &Feature{walls: walls, rooms: rooms} }
+// New returns the feature. A group that ethical walls, MUC rooms or duties refer to cannot be deleted.
+func New(walls, rooms, duties References) *Feature {
+	return &Feature{walls: walls, rooms: rooms, duties: duties}
+}
 
 // Name implements router.Feature.
 func (*Feature) Name() string { return "groups" }

@@ -3,7 +3,6 @@ package groups
 import (
 	"slices"
 
-	duties "muster/feature/identity/duties/state"
 	"muster/feature/identity/groups/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
@@ -62,9 +61,7 @@ func (f *Feature) usesOf(r fsm.Reader, groups []state.Group) uses {
 		}
 	}
 	f.rooms(r, func(id, room string) { all.add(id, use{byRoom, room}) })
-	for _, d := range duties.All(r) {
-		all.add(d.Group, use{byDuty, d.JID.String()})
-	}
+	f.duties(r, func(id, duty string) { all.add(id, use{byDuty, duty}) })
 	for _, g := range groups {
 		if g.Role != "" {
 			all.add(g.ID, use{byRole, string(g.Role)})

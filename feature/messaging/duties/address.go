@@ -3,7 +3,7 @@ package duties
 import (
 	"strconv"
 
-	"muster/feature/identity/duties/state"
+	"muster/feature/messaging/duties/state"
 	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/revision"
 	roomstate "muster/feature/messaging/rooms/state"

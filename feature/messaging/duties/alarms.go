@@ -3,7 +3,7 @@ package duties
 import (
 	"strings"
 
-	"muster/feature/identity/duties/state"
+	"muster/feature/messaging/duties/state"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/internal/phrase"
 	"muster/monitor"

@@ -6,9 +6,9 @@ import (
 	"strconv"
 	"time"
 
-	"muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/messaging/duties/conversations"
+	"muster/feature/messaging/duties/state"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/feature/presence/endtime"
 	"muster/fsm"

@@ -13,8 +13,8 @@ package duties
 import (
 	"sync/atomic"
 
-	"muster/feature/identity/duties/state"
 	"muster/feature/messaging/duties/conversations"
+	"muster/feature/messaging/duties/state"
 	"muster/feature/messaging/jingle"
 	"muster/feature/messaging/message"
 	"muster/feature/messaging/rooms"

@@ -10,8 +10,8 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"muster/feature/identity/duties/state"
 	"muster/feature/messaging/duties/conversations"
+	"muster/feature/messaging/duties/state"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/internal/fault"

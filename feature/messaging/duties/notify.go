@@ -5,7 +5,7 @@ import (
 	"crypto/rand"
 	"crypto/sha256"
 
-	"muster/feature/identity/duties/state"
+	"muster/feature/messaging/duties/state"
 	message "muster/feature/messaging/message/state"
 	"muster/internal/jid"
 	"muster/internal/rpc"

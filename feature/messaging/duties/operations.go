@@ -8,8 +8,8 @@ import (
 	"unicode"
 	"unicode/utf8"
 
-	"muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/duties/state"
 	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/fault"

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"time"
 
-	"muster/feature/identity/duties/state"
+	"muster/feature/messaging/duties/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"

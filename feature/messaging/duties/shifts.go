@@ -8,8 +8,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/duties/state"
 	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"

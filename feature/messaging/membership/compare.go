@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/feature/messaging/membership/state"
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/user"

@@ -3,7 +3,7 @@ package push
 import (
 	"maps"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/feature/messaging/push/web"
 	"muster/internal/jid"
 	"muster/router"

@@ -27,8 +27,8 @@ type Composed interface {
 	Watch(fn func(user jid.JID), wanted func(user jid.JID) bool)
 	// ViewOf returns what a watcher may see of a local user.
 	ViewOf(user, watcher jid.JID) composed.View
-	// PeerChanged tells the local subscribers of a peer's user to look again.
-	PeerChanged(user jid.JID)
+	// Changed tells the local subscribers of a peer's user to look again.
+	Changed(user jid.JID)
 	// Watched reports whether a user has subscribers.
 	Watched(user jid.JID) bool
 }
@@ -135,7 +135,7 @@ func (f *Feature) takeView(peerID string, body []byte) error {
 	default:
 		close(v.answered)
 	}
-	f.composed.PeerChanged(p.from)
+	f.composed.Changed(p.from)
 	return nil
 }
 
@@ -171,7 +171,7 @@ func (f *Feature) blankViews(peerID string) {
 	f.eachView(peerID, func(p pair, v *view) bool {
 		if v.now.Document != nil || !known {
 			v.now.Document = nil
-			f.composed.PeerChanged(p.from)
+			f.composed.Changed(p.from)
 		}
 		return known
 	})
@@ -211,6 +211,6 @@ func (f *Feature) rewatch(user jid.JID) {
 	delete(vs.all, user)
 	vs.mu.Unlock()
 	if len(old) > 0 || f.composed.Watched(user) {
-		f.composed.PeerChanged(user)
+		f.composed.Changed(user)
 	}
 }

@@ -77,10 +77,11 @@ type Calendar interface {
 	OutOfOffice(u jid.JID) Notice
 }
 
-// Duties knows the holders of duties. It calls Feature.Changed when they change.
-type Duties interface {
-	// OfflineDuty returns the notice of a duty that has no holder online; false for any other JID.
-	OfflineDuty(u jid.JID) (Notice, bool)
+// Derived has the accounts whose presence derives from that of other users, as a duty's does. It calls Feature.Changed
+// when a notice may have changed.
+type Derived interface {
+	// Notice returns an account's notice while those users are offline; false if the account is not derived.
+	Notice(account jid.JID) (Notice, bool)
 }
 
 // Feature follows absences.
@@ -88,7 +89,7 @@ type Feature struct {
 	router   *router.Router
 	choices  choices.Store
 	calendar Calendar
-	duties   Duties
+	derived  Derived
 	watchers []func(jid.JID)
 
 	mu      sync.RWMutex
@@ -116,8 +117,8 @@ func (*Feature) Name() string { return "absence" }
 // UseCalendar connects the feature to calendars. Call it before the router starts.
 func (f *Feature) UseCalendar(c Calendar) { f.calendar = c }
 
-// UseDuties connects the feature to duties. Call it before the router starts.
-func (f *Feature) UseDuties(d Duties) { f.duties = d }
+// UseDerived connects the feature to the derived accounts. Call it before the router starts.
+func (f *Feature) UseDerived(d Derived) { f.derived = d }
 
 // Watch registers fn to be told, on every node, of users whose notice may have changed. fn must not block. Call Watch
 // before the router starts.
@@ -140,7 +141,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // Of returns what contacts are told while a local user is offline.
 func (f *Feature) Of(u jid.JID) Notice {
-	if notice, isDuty := f.duties.OfflineDuty(u); isDuty {
+	if notice, derived := f.derived.Notice(u); derived {
 		return notice
 	}
 	if declared := f.Declared(u); declared.Text != "" {
@@ -205,9 +206,9 @@ func (f *Feature) deputy(a choices.Absence) string {
 }
 
 // ChangedSince reports whether an absence or a status message of a user was set, cleared or ended after a time.
-// A duty's notice may always have changed.
+// A derived account's notice may always have changed.
 func (f *Feature) ChangedSince(u jid.JID, since time.Time) bool {
-	if _, isDuty := f.duties.OfflineDuty(u); isDuty {
+	if _, derived := f.derived.Notice(u); derived {
 		return true
 	}
 

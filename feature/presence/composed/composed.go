@@ -63,7 +63,7 @@ type Feature struct {
 	inputs  remembered
 	peers   Peers
 	readers readerIndex
-	duties  dutyIndex
+	derived Derived
 
 	absences *absence.Feature
 	choices  choices.Store
@@ -84,7 +84,6 @@ var _ router.Feature = (*Feature)(nil)
 func New(absences *absence.Feature, store choices.Store) *Feature {
 	f := &Feature{absences: absences, choices: store, changed: map[jid.JID]bool{}, inputs: remembered{seed: maphash.MakeSeed()}}
 	absences.UseCalendar(f)
-	absences.UseDuties(f)
 	absences.Watch(f.look)
 	return f
 }
@@ -121,7 +120,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnWalls(f.wallsChanged)
 	reg.OnRevoke(f.revoked)
 	reg.OnCall(askPublish, router.Immediately(f.published))
-	f.watchDuties(reg)
 	return nil
 }
 
@@ -144,7 +142,7 @@ func (f *Feature) mayYield(u jid.JID) bool {
 }
 
 func (f *Feature) isWanted(u jid.JID) bool {
-	return f.isOnDuty(u) || slices.ContainsFunc(f.wanted, func(wanted func(jid.JID) bool) bool { return wanted(u) })
+	return slices.ContainsFunc(f.wanted, func(wanted func(jid.JID) bool) bool { return wanted(u) })
 }
 
 // look has a user looked at soon. It runs on the stores' side, which must not wait.
@@ -158,11 +156,14 @@ func (f *Feature) look(u jid.JID) {
 	}
 }
 
+// Changed tells the subscribers of a peer's user or a derived account to look again. It does not block.
+func (f *Feature) Changed(u jid.JID) { f.look(u) }
+
 // lookAtAll follows a change of homes or rules.
 func (f *Feature) lookAtAll() {
 	f.eachInput(func(row presencestore.Row) { f.look(row.User) })
-	for duty := range f.duties.get().byDuty { // order: each by itself
-		f.look(duty)
+	for account := range f.derived.Accounts() {
+		f.look(account)
 	}
 	for _, u := range f.absences.Absent() {
 		f.look(u)
@@ -204,9 +205,6 @@ func (f *Feature) work() {
 func (f *Feature) follow(u jid.JID) {
 	defer panics.Recover(f.router.Logger(), "composed_panicked", nil, "user", u)
 	f.show(u)
-	for _, duty := range f.duties.get().heldBy[u] {
-		f.look(duty)
-	}
 	for _, fn := range f.watchers {
 		fn(u)
 	}
@@ -249,7 +247,7 @@ func (f *Feature) Inputs(u jid.JID) []Input {
 
 // inputsOf returns the inputs of some sessions, and with account those that belong to no session.
 func (f *Feature) inputsOf(u jid.JID, rows []presencestore.Row, account bool) []Input {
-	if in, isDuty := f.dutyInput(u, jid.JID{}); isDuty && account {
+	if in, derived := f.derived.Input(u); derived && account {
 		return []Input{in}
 	}
 
@@ -340,7 +338,7 @@ func (f *Feature) DoNotDisturb(u jid.JID) bool { return f.Of(u).State == DoNotDi
 // Compose returns the presence that a user's inputs result in.
 func (f *Feature) Compose(inputs []Input) Presence {
 	if len(inputs) == 1 && inputs[0].Kind == Duty {
-		return composeDuty(&inputs[0])
+		return composeDerived(&inputs[0])
 	}
 
 	alone := f.router.Live().Bool(setMeetingAlone)

@@ -24,7 +24,7 @@ type View struct {
 
 // Peers has the presence of users on peer clusters.
 type Peers interface {
-	// View answers from memory, and starts to follow the user. PeerChanged reports each change.
+	// View answers from memory, and starts to follow the user. Changed reports each change.
 	View(user, watcher jid.JID) View
 	// Await waits a limited time until the views of users are known.
 	Await(ctx context.Context, watcher jid.JID, users []jid.JID)
@@ -50,7 +50,7 @@ func (f *Feature) ViewOf(u, watcher jid.JID) View {
 		v.Document, v.Absence = f.document(u, inputs), f.noticeWith(u, f.Compose(inputs))
 	} else if v.Authorized && StateShown(v.Document) == Offline && f.router.May(watcher, router.SeeAbsence, u) {
 		v.Absence = f.absences.Of(u)
-		if _, own, differs := f.DutyFor(u, watcher); differs {
+		if _, own, differs := f.DerivedFor(u, watcher); differs {
 			v.Absence = own
 		}
 	}
@@ -75,9 +75,6 @@ func (f *Feature) Await(ctx context.Context, watcher jid.JID, users ...jid.JID) 
 		f.peers.Await(ctx, watcher.Bare(), far)
 	}
 }
-
-// PeerChanged tells the subscribers of a peer's user to look again. It does not block.
-func (f *Feature) PeerChanged(u jid.JID) { f.look(u) }
 
 // Watched reports whether a user has SIP subscriptions, or API clients that follow it by name.
 func (f *Feature) Watched(u jid.JID) bool {

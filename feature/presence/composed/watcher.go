@@ -36,7 +36,7 @@ func (f *Feature) Concealed(u, watcher jid.JID) *pidf.Document {
 		return f.PeerView(u, watcher).Document
 	}
 	rows, account := reach.Visible(f.router, u, watcher)
-	if in, differs := f.ownDutyInput(u, watcher); account && differs {
+	if in, differs := f.derived.InputFor(u, watcher); account && differs {
 		return f.document(u, []Input{in})
 	}
 	if account {

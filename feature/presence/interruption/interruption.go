@@ -82,6 +82,7 @@ type Feature struct {
 	router    *router.Router
 	presence  *composed.Feature
 	choices   choices.Store
+	exempt    Exemption
 	attention attention
 }
 
@@ -90,9 +91,12 @@ var (
 	_ metric.Source  = (*Feature)(nil)
 )
 
+// Exemption reports whether a user's quiet hours do not apply to a conversation.
+type Exemption func(r *router.Router, u jid.JID, conversation string) bool
+
 // New returns the feature.
-func New(presence *composed.Feature, store choices.Store) *Feature {
-	return &Feature{presence: presence, choices: store}
+func New(presence *composed.Feature, store choices.Store, exempt Exemption) *Feature {
+	return &Feature{presence: presence, choices: store, exempt: exempt}
 }
 
 // Name implements router.Feature.
@@ -115,6 +119,18 @@ func (f *Feature) Watch(reg *router.Registry, fn func(jid.JID), wanted func(jid.
 
 // Of returns the pause that a local user is in, if any.
 func (f *Feature) Of(u jid.JID) (Pause, bool) { return decide(f.factsOf(u), time.Now()) }
+
+// About is Of for an alert about one conversation, which may be exempt from quiet hours.
+func (f *Feature) About(u jid.JID, conversation string) (Pause, bool) {
+	return decide(f.about(f.factsOf(u), u, conversation), time.Now())
+}
+
+func (f *Feature) about(of facts, u jid.JID, conversation string) facts {
+	if _, quiet := of.alerts.Quiet.At(time.Now()); quiet && f.exempt(f.router, u, conversation) {
+		of.alerts.Quiet = choices.Alerts{}.Quiet
+	}
+	return of
+}
 
 // BrowserAlertsOff reports whether a local user has turned off the web chat's alerts. That is no pause: no summary follows.
 func (f *Feature) BrowserAlertsOff(u jid.JID) bool {

@@ -12,8 +12,8 @@ import (
 	"slices"
 	"strings"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
 	"muster/feature/messaging/rooms"

@@ -6,7 +6,7 @@ import (
 	"strconv"
 	"time"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	message "muster/feature/messaging/message/state"
 	"muster/feature/messaging/revision"
 	"muster/feature/messaging/rooms"

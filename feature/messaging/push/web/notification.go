@@ -6,7 +6,7 @@ import (
 	"strings"
 	"unicode"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/feature/messaging/jingle"
 	membership "muster/feature/messaging/membership/state"
 	"muster/feature/messaging/mention"

@@ -5,7 +5,7 @@ import (
 	"strconv"
 	"strings"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/fsm/user"

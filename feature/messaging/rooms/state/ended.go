@@ -3,7 +3,7 @@ package state
 import (
 	"slices"
 
-	duties "muster/feature/identity/duties/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/fsm/user"

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
 	"muster/fsm/fsmtest"

@@ -3,8 +3,8 @@ package state
 import (
 	"slices"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/internal/jid"

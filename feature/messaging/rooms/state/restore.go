@@ -3,8 +3,8 @@ package state
 import (
 	"slices"
 
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
 	"muster/fsm"
 	"muster/internal/jid"
 )

@@ -2,9 +2,9 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        v3.21.12
-// source: feature/identity/duties/state/dutiespb/duties.proto
+// source: feature/messaging/duties/state/dutiespb/duties.proto
 
-// Entry bodies and rows of feature/identity/duties/state. Field numbers never change.
+// Entry bodies and rows of feature/messaging/duties/state. Field numbers never change.
 
 package dutiespb
 
@@ -37,7 +37,7 @@ type Put struct {
 
 func (x *Put) Reset() {
 	*x = Put{}
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[0]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -49,7 +49,7 @@ func (x *Put) String() string {
 func (*Put) ProtoMessage() {}
 
 func (x *Put) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[0]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -62,7 +62,7 @@ func (x *Put) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Put.ProtoReflect.Descriptor instead.
 func (*Put) Descriptor() ([]byte, []int) {
-	return file_feature_identity_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{0}
+	return file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Put) GetJid() string {
@@ -109,7 +109,7 @@ type Delete struct {
 
 func (x *Delete) Reset() {
 	*x = Delete{}
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[1]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -121,7 +121,7 @@ func (x *Delete) String() string {
 func (*Delete) ProtoMessage() {}
 
 func (x *Delete) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[1]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -134,7 +134,7 @@ func (x *Delete) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Delete.ProtoReflect.Descriptor instead.
 func (*Delete) Descriptor() ([]byte, []int) {
-	return file_feature_identity_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{1}
+	return file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *Delete) GetJid() string {
@@ -159,7 +159,7 @@ type Shift struct {
 
 func (x *Shift) Reset() {
 	*x = Shift{}
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[2]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -171,7 +171,7 @@ func (x *Shift) String() string {
 func (*Shift) ProtoMessage() {}
 
 func (x *Shift) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[2]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -184,7 +184,7 @@ func (x *Shift) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Shift.ProtoReflect.Descriptor instead.
 func (*Shift) Descriptor() ([]byte, []int) {
-	return file_feature_identity_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{2}
+	return file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Shift) GetDuty() string {
@@ -242,7 +242,7 @@ type Row struct {
 
 func (x *Row) Reset() {
 	*x = Row{}
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[3]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -254,7 +254,7 @@ func (x *Row) String() string {
 func (*Row) ProtoMessage() {}
 
 func (x *Row) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[3]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -267,7 +267,7 @@ func (x *Row) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Row.ProtoReflect.Descriptor instead.
 func (*Row) Descriptor() ([]byte, []int) {
-	return file_feature_identity_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{3}
+	return file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Row) GetId() uint64 {
@@ -316,7 +316,7 @@ type End struct {
 
 func (x *End) Reset() {
 	*x = End{}
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[4]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -328,7 +328,7 @@ func (x *End) String() string {
 func (*End) ProtoMessage() {}
 
 func (x *End) ProtoReflect() protoreflect.Message {
-	mi := &file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes[4]
+	mi := &file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -341,7 +341,7 @@ func (x *End) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use End.ProtoReflect.Descriptor instead.
 func (*End) Descriptor() ([]byte, []int) {
-	return file_feature_identity_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{4}
+	return file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *End) GetAccount() []byte {
@@ -358,11 +358,11 @@ func (x *End) GetUntil() int64 {
 	return 0
 }
 
-var File_feature_identity_duties_state_dutiespb_duties_proto protoreflect.FileDescriptor
+var File_feature_messaging_duties_state_dutiespb_duties_proto protoreflect.FileDescriptor
 
-const file_feature_identity_duties_state_dutiespb_duties_proto_rawDesc = "" +
+const file_feature_messaging_duties_state_dutiespb_duties_proto_rawDesc = "" +
 	"\n" +
-	"3feature/identity/duties/state/dutiespb/duties.proto\x12\x15muster.feature.duties\"z\n" +
+	"4feature/messaging/duties/state/dutiespb/duties.proto\x12\x15muster.feature.duties\"z\n" +
 	"\x03Put\x12\x10\n" +
 	"\x03jid\x18\x01 \x01(\tR\x03jid\x12\x16\n" +
 	"\x06create\x18\x02 \x01(\bR\x06create\x12\x12\n" +
@@ -388,29 +388,29 @@ const file_feature_identity_duties_state_dutiespb_duties_proto_rawDesc = "" +
 	"\brevision\x18\x05 \x01(\x04R\brevision\"5\n" +
 	"\x03End\x12\x18\n" +
 	"\aaccount\x18\x01 \x01(\fR\aaccount\x12\x14\n" +
-	"\x05until\x18\x02 \x01(\x03R\x05untilB/Z-muster/feature/identity/duties/state/dutiespbb\x06proto3"
+	"\x05until\x18\x02 \x01(\x03R\x05untilB0Z.muster/feature/messaging/duties/state/dutiespbb\x06proto3"
 
 var (
-	file_feature_identity_duties_state_dutiespb_duties_proto_rawDescOnce sync.Once
-	file_feature_identity_duties_state_dutiespb_duties_proto_rawDescData []byte
+	file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescOnce sync.Once
+	file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescData []byte
 )
 
-func file_feature_identity_duties_state_dutiespb_duties_proto_rawDescGZIP() []byte {
-	file_feature_identity_duties_state_dutiespb_duties_proto_rawDescOnce.Do(func() {
-		file_feature_identity_duties_state_dutiespb_duties_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_feature_identity_duties_state_dutiespb_duties_proto_rawDesc), len(file_feature_identity_duties_state_dutiespb_duties_proto_rawDesc)))
+func file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescGZIP() []byte {
+	file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescOnce.Do(func() {
+		file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_feature_messaging_duties_state_dutiespb_duties_proto_rawDesc), len(file_feature_messaging_duties_state_dutiespb_duties_proto_rawDesc)))
 	})
-	return file_feature_identity_duties_state_dutiespb_duties_proto_rawDescData
+	return file_feature_messaging_duties_state_dutiespb_duties_proto_rawDescData
 }
 
-var file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
-var file_feature_identity_duties_state_dutiespb_duties_proto_goTypes = []any{
+var file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes = make([]protoimpl.MessageInfo, 5)
+var file_feature_messaging_duties_state_dutiespb_duties_proto_goTypes = []any{
 	(*Put)(nil),    // 0: muster.feature.duties.Put
 	(*Delete)(nil), // 1: muster.feature.duties.Delete
 	(*Shift)(nil),  // 2: muster.feature.duties.Shift
 	(*Row)(nil),    // 3: muster.feature.duties.Row
 	(*End)(nil),    // 4: muster.feature.duties.End
 }
-var file_feature_identity_duties_state_dutiespb_duties_proto_depIdxs = []int32{
+var file_feature_messaging_duties_state_dutiespb_duties_proto_depIdxs = []int32{
 	4, // 0: muster.feature.duties.Row.ends:type_name -> muster.feature.duties.End
 	1, // [1:1] is the sub-list for method output_type
 	1, // [1:1] is the sub-list for method input_type
@@ -419,26 +419,26 @@ var file_feature_identity_duties_state_dutiespb_duties_proto_depIdxs = []int32{
 	0, // [0:1] is the sub-list for field type_name
 }
 
-func init() { file_feature_identity_duties_state_dutiespb_duties_proto_init() }
-func file_feature_identity_duties_state_dutiespb_duties_proto_init() {
-	if File_feature_identity_duties_state_dutiespb_duties_proto != nil {
+func init() { file_feature_messaging_duties_state_dutiespb_duties_proto_init() }
+func file_feature_messaging_duties_state_dutiespb_duties_proto_init() {
+	if File_feature_messaging_duties_state_dutiespb_duties_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_identity_duties_state_dutiespb_duties_proto_rawDesc), len(file_feature_identity_duties_state_dutiespb_duties_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_feature_messaging_duties_state_dutiespb_duties_proto_rawDesc), len(file_feature_messaging_duties_state_dutiespb_duties_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   5,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_feature_identity_duties_state_dutiespb_duties_proto_goTypes,
-		DependencyIndexes: file_feature_identity_duties_state_dutiespb_duties_proto_depIdxs,
-		MessageInfos:      file_feature_identity_duties_state_dutiespb_duties_proto_msgTypes,
+		GoTypes:           file_feature_messaging_duties_state_dutiespb_duties_proto_goTypes,
+		DependencyIndexes: file_feature_messaging_duties_state_dutiespb_duties_proto_depIdxs,
+		MessageInfos:      file_feature_messaging_duties_state_dutiespb_duties_proto_msgTypes,
 	}.Build()
-	File_feature_identity_duties_state_dutiespb_duties_proto = out.File
-	file_feature_identity_duties_state_dutiespb_duties_proto_goTypes = nil
-	file_feature_identity_duties_state_dutiespb_duties_proto_depIdxs = nil
+	File_feature_messaging_duties_state_dutiespb_duties_proto = out.File
+	file_feature_messaging_duties_state_dutiespb_duties_proto_goTypes = nil
+	file_feature_messaging_duties_state_dutiespb_duties_proto_depIdxs = nil
 }

@@ -5,8 +5,8 @@ import (
 	"strconv"
 	"time"
 
-	"muster/feature/identity/duties/state/dutiespb"
 	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/duties/state/dutiespb"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"

@@ -1,34 +1,34 @@
-package composed
+// Package availability derives the presence of a duty from that of its holders. Composed presence and absences ask it.
+//
+// A duty has one input: its most available holder, as the watcher may see that holder. A stranger's view is published.
+// The watchers whom a holder's blocklist or privacy lists treat otherwise get their own.
+package availability
 
 import (
+	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"muster/feature/contacts/blocking/reach"
 	blocking "muster/feature/contacts/blocking/state"
-	duties "muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	duties "muster/feature/messaging/duties/state"
+	"muster/feature/presence"
 	"muster/feature/presence/absence"
+	"muster/feature/presence/composed"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
-	"muster/router/presencestore"
-	"muster/router/stanza"
 )
-
-// A duty has one input: its most available holder, as the watcher may see her. A stranger's view is published, and
-// DutyFor has that of the watchers whom a holder's blocklist or privacy lists treat otherwise.
-
-// Duty is the kind of a duty's input.
-const Duty Kind = "duty"
 
 const textVacant = "Nobody is on duty"
 
 // byAvailability lists the states, the most available first.
-var byAvailability = []State{Available, Busy, OnThePhone, InAMeeting, Away, OutOfOffice, DoNotDisturb, Offline}
+var byAvailability = []composed.State{composed.Available, composed.Busy, composed.OnThePhone, composed.InAMeeting,
+	composed.Away, composed.OutOfOffice, composed.DoNotDisturb, composed.Offline}
 
 // dutyIndex has the holders of all duties in memory, because every login and every change of presence asks for them.
 type dutyIndex struct {
@@ -74,7 +74,32 @@ func (x *dutyIndex) load(r fsm.Reader) (changed []jid.JID) {
 	return changed
 }
 
-func (f *Feature) watchDuties(reg *router.Registry) {
+// Feature implements composed.Derived and absence.Derived.
+type Feature struct {
+	router   *router.Router
+	composed *composed.Feature
+	absences *absence.Feature
+	delivery *presence.Feature
+
+	duties    dutyIndex
+	selective map[jid.JID]bool // the last result of isSelective; only follow uses it
+}
+
+// New returns the feature, and connects it to the given ones.
+func New(presences *composed.Feature, absences *absence.Feature, delivery *presence.Feature) *Feature {
+	f := &Feature{composed: presences, absences: absences, delivery: delivery, selective: map[jid.JID]bool{}}
+	presences.UseDerived(f)
+	presences.Watch(f.follow, f.isOnDuty)
+	absences.UseDerived(f)
+	return f
+}
+
+// Name implements router.Feature.
+func (*Feature) Name() string { return "duty-availability" }
+
+// Setup implements router.Feature.
+func (f *Feature) Setup(reg *router.Registry) error {
+	f.router = reg.Router()
 	f.duties.load(f.router.State())
 	reload := func() {
 		for _, duty := range f.duties.load(f.router.State()) {
@@ -92,27 +117,47 @@ func (f *Feature) watchDuties(reg *router.Registry) {
 	reg.Watch(user.Table, func(c fsm.Change) {
 		if u, err := jid.Parse(string(c.Key)); err == nil && f.isOnDuty(u) {
 			reload()
-			f.look(u)
+			f.composed.Changed(u)
 		}
 	})
+	return nil
 }
+
+// follow passes a change of a holder's presence on to the duties, and one of a duty's to the watchers with their own view.
+// Composed presence calls it for one user at a time.
+func (f *Feature) follow(u jid.JID) {
+	for _, duty := range f.duties.get().heldBy[u] {
+		f.composed.Changed(duty)
+	}
+
+	was, is := f.selective[u], f.isSelective(u)
+	if was || is {
+		f.selective[u] = is
+		f.delivery.DerivedChanged(u)
+	}
+}
+
+// Accounts implements composed.Derived.
+func (f *Feature) Accounts() iter.Seq[jid.JID] { return maps.Keys(f.duties.get().byDuty) }
+
+// Input implements composed.Derived.
+func (f *Feature) Input(duty jid.JID) (composed.Input, bool) { return f.dutyInput(duty, jid.JID{}) }
 
 func (f *Feature) isOnDuty(u jid.JID) bool { return len(f.duties.get().heldBy[u]) > 0 }
 
 // dutyInput returns the input of a duty for a watcher, who is a stranger if zero; false for any other JID.
-func (f *Feature) dutyInput(duty, watcher jid.JID) (Input, bool) {
+func (f *Feature) dutyInput(duty, watcher jid.JID) (composed.Input, bool) {
 	best, isDuty := f.offlineInput(duty, watcher)
 	for _, h := range f.duties.get().byDuty[duty] {
-		if !f.has(h.JID) || !f.router.May(watcher, router.SeeHolder, h.JID) {
+		if !f.router.May(watcher, router.SeeHolder, h.JID) {
 			continue
 		}
 		viewer := watcher
 		if watcher.Bare() == h.JID { // an invisible holder must not take the duty for available
 			viewer = jid.JID{}
 		}
-		rows, account := reach.Visible(f.router, h.JID, viewer)
-		state := f.Compose(f.inputsOf(h.JID, rows, account)).State
-		if slices.Index(byAvailability, state) < slices.Index(byAvailability, best.State) {
+		state, hasPresence := f.composed.StateFor(h.JID, viewer)
+		if hasPresence && slices.Index(byAvailability, state) < slices.Index(byAvailability, best.State) {
 			best = holderInput(h, state)
 		}
 	}
@@ -120,18 +165,18 @@ func (f *Feature) dutyInput(duty, watcher jid.JID) (Input, bool) {
 }
 
 // offlineInput is dutyInput while all holders are offline.
-func (f *Feature) offlineInput(duty, watcher jid.JID) (Input, bool) {
+func (f *Feature) offlineInput(duty, watcher jid.JID) (composed.Input, bool) {
 	holders, isDuty := f.duties.get().byDuty[duty]
 	if len(holders) == 0 {
-		return Input{Kind: Duty, State: Offline, Note: textVacant}, isDuty
+		return composed.Input{Kind: composed.Duty, State: composed.Offline, Note: textVacant}, isDuty
 	}
 
 	for _, h := range holders {
 		if f.router.May(watcher, router.SeeHolder, h.JID) {
-			return holderInput(h, Offline), true
+			return holderInput(h, composed.Offline), true
 		}
 	}
-	return holderInput(duties.Holder{Name: duties.Unnamed}, Offline), true
+	return holderInput(duties.Holder{Name: duties.Unnamed}, composed.Offline), true
 }
 
 // isSelective reports whether a holder of a duty may show watchers different presence. It is false for any other JID.
@@ -142,59 +187,28 @@ func (f *Feature) isSelective(duty jid.JID) bool {
 	})
 }
 
-// ownDutyInput returns a duty's input for a watcher, if it differs from a stranger's.
-func (f *Feature) ownDutyInput(duty, watcher jid.JID) (_ Input, differs bool) {
+// InputFor implements composed.Derived.
+func (f *Feature) InputFor(duty, watcher jid.JID) (_ composed.Input, differs bool) {
 	if !f.isSelective(duty) {
-		return Input{}, false
+		return composed.Input{}, false
 	}
 
 	own, _ := f.dutyInput(duty, watcher)
-	published, _ := f.dutyInput(duty, jid.JID{})
+	published, _ := f.Input(duty)
 	return own, own != published
 }
 
-// DutyFor implements presence.Duties.
-func (f *Feature) DutyFor(duty, watcher jid.JID) ([]presencestore.Row, absence.Notice, bool) {
-	in, differs := f.ownDutyInput(duty, watcher)
-	if !differs || in.State == Offline {
-		return nil, absence.Notice{Text: in.Note, Until: in.Until}, differs
-	}
-
-	p := stanza.WithInner(stanza.KindPresence, "", "", duty.WithResource(Resource), jid.JID{}, f.children(composeDuty(&in), absence.Notice{}))
-	return []presencestore.Row{{User: duty, Resource: Resource, Priority: priority, Since: time.Now(), Presence: p.AppendTo(nil)}}, absence.Notice{}, true
-}
-
-// WatchDuties implements presence.Duties.
-func (f *Feature) WatchDuties(fn func(duty jid.JID)) {
-	selective := map[jid.JID]bool{} // only work calls the watchers
-	f.watchers = append(f.watchers, func(u jid.JID) {
-		was, is := selective[u], f.isSelective(u)
-		if was || is {
-			selective[u] = is
-			fn(u)
-		}
-	})
-}
-
 // holderInput repeats the end of the shift in the note, for other vendors' clients. The web chat translates that form.
-func holderInput(h duties.Holder, state State) Input {
-	note := labels[state] + ": " + h.Name
+func holderInput(h duties.Holder, state composed.State) composed.Input {
+	note := composed.Label(state) + ": " + h.Name
 	if !h.Until.IsZero() {
 		note += " (until " + h.Until.Local().Format("2 January 15:04 MST") + ")"
 	}
-	return Input{Kind: Duty, Name: h.Name, State: state, Note: note, Until: h.Until}
+	return composed.Input{Kind: composed.Duty, Name: h.Name, State: state, Note: note, Until: h.Until}
 }
 
-func composeDuty(in *Input) Presence {
-	now := Presence{State: in.State, Note: in.Note, Until: in.Until, Why: textPresenceOfDuty.Text()}
-	if in.State != Offline {
-		now.By = in
-	}
-	return now
-}
-
-// OfflineDuty implements absence.Duties.
-func (f *Feature) OfflineDuty(duty jid.JID) (absence.Notice, bool) {
+// Notice implements absence.Derived.
+func (f *Feature) Notice(duty jid.JID) (absence.Notice, bool) {
 	in, isDuty := f.offlineInput(duty, jid.JID{})
 	if !isDuty {
 		return absence.Notice{}, false

@@ -4,8 +4,8 @@ import (
 	"testing"
 	"time"
 
-	"muster/feature/identity/duties/state"
 	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/duties/state"
 	"muster/fsm"
 	"muster/fsm/goldentest"
 	"muster/internal/jid"

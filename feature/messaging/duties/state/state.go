@@ -1,6 +1,6 @@
 // Package state stores duties: addresses that stand for whoever is on call (docs/operator/duties.md).
 //
-// Callers: the duties feature proposes. Presence, alerts, ethical walls and MUC rooms read.
+// Callers: the duties feature proposes. Its subpackages, MUC rooms, push notifications and ethical walls read.
 //
 // Invariants: a duty, its account and the user group of its holders exist together; only an active member of the duty's
 // group begins a shift; a duty's ID is never used again, so a new duty has none of an earlier one's conversations.
@@ -13,8 +13,8 @@ import (
 	"strconv"
 	"time"
 
-	"muster/feature/identity/duties/state/dutiespb"
 	groups "muster/feature/identity/groups/state"
+	"muster/feature/messaging/duties/state/dutiespb"
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/fsm/user"
@@ -45,7 +45,7 @@ var (
 // Module returns the module of duties.
 func Module() fsm.Module {
 	return fsm.Module{
-		Name:     "feature/identity/duties/state",
+		Name:     "feature/messaging/duties/state",
 		Tables:   []fsm.AnyTable{Duties, byID},
 		Handlers: map[log.Kind]fsm.Handler{log.DutyPut: fsm.Handle(put), log.DutyDelete: fsm.Handle(remove), log.DutyShift: fsm.Handle(shift)},
 	}
@@ -98,6 +98,13 @@ func All(r fsm.Reader) (all []Duty) {
 		}
 	}
 	return all
+}
+
+// EachGroup calls fn with the ID of each duty's user group and the duty's JID.
+func EachGroup(r fsm.Reader, fn func(id, duty string)) {
+	for duty, row := range Duties.All(r) {
+		fn(row.Group, duty)
+	}
 }
 
 // Any reports whether the cluster has a duty.
