@@ -109,10 +109,10 @@ func (s source) staysOf(ctx context.Context, names []state.Party, within *select
 func (f *Feature) occupied(ctx context.Context, user string) (rooms []string, complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	answers, complete := f.r.OldCallNodes(ctx, state.AskRooms, []byte(user)), true
+	answers, complete := f.r.CallNodes(ctx, state.AskRooms, user), true
 	for _, node := range cluster.Nodes(f.r.State()) {
 		answer, ok := answers[node.ID]
-		rooms, complete = append(rooms, strings.Fields(string(answer))...), complete && (ok || !node.Up)
+		rooms, complete = append(rooms, strings.Fields(answer)...), complete && (ok || !node.Up)
 	}
 	return rooms, complete
 }

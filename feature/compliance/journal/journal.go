@@ -75,7 +75,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.register()
 	if f.messages != nil {
 		reg.Schedule(f.sending())
-		reg.OldOnCallNode(askStatus, f.answerStatus)
+		reg.OnCallNode(askStatus, f.answerStatus)
 	}
 	return nil
 }

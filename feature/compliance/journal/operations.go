@@ -2,7 +2,6 @@ package journal
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	compliance "muster/feature/records/state"
@@ -11,11 +10,14 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/outside"
+	"muster/internal/rpc"
 	"muster/router/secret"
 )
 
+// askStatus returns nil on a node that does not run the job.
+const askStatus rpc.Node[rpc.None, *jobStatus] = "journal.status"
+
 const (
-	askStatus   = "journal.status"
 	askTimeout  = 3 * time.Second
 	testTimeout = 10 * time.Second
 )
@@ -56,7 +58,7 @@ type Refused struct {
 // jobStatus is what only the sending node knows.
 type jobStatus struct{ Problem string }
 
-func (f *Feature) answerStatus([]byte) []byte {
+func (f *Feature) answerStatus(rpc.None) *jobStatus {
 	job := f.job()
 	if !job.Running {
 		return nil
@@ -65,8 +67,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 	if err := job.Failure(); err != nil {
 		s.Problem = oneLine(err)
 	}
-	body, _ := json.Marshal(s) // a string
-	return body
+	return &s
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
@@ -76,9 +77,8 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTimeout)
 	defer cancel()
-	for id, answer := range f.router.OldCallNodes(ctx, askStatus, nil) { // order: one node answers
-		var job jobStatus
-		if json.Unmarshal(answer, &job) == nil {
+	for id, job := range f.router.CallNodes(ctx, askStatus, rpc.None{}) { // order: one node answers
+		if job != nil {
 			node, _ := cluster.NodeByID(f.control, id)
 			out.Node, out.Problem = node.Name, job.Problem
 		}

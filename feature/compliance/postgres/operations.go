@@ -2,7 +2,6 @@ package postgres
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"github.com/jackc/pgx/v5"
@@ -13,11 +12,14 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/router/secret"
 )
 
+// askStatus returns nil on a node that does not run the job.
+const askStatus rpc.Node[rpc.None, *jobStatus] = "postgresql.status"
+
 const (
-	askStatus  = "postgresql.status"
 	askTimeout = 3 * time.Second
 	inStep     = 10 * time.Second // lag up to which the export counts as up to date
 )
@@ -52,7 +54,7 @@ type Status struct {
 // jobStatus is what only the exporting node knows.
 type jobStatus struct{ Server, Problem, Recovery string }
 
-func (f *Feature) answerStatus([]byte) []byte {
+func (f *Feature) answerStatus(rpc.None) *jobStatus {
 	job := f.jobs.Status(jobName)
 	if !job.Running {
 		return nil
@@ -64,8 +66,7 @@ func (f *Feature) answerStatus([]byte) []byte {
 	if err := job.Failure(); err != nil {
 		s.Problem = err.Error()
 	}
-	body, _ := json.Marshal(s) // strings
-	return body
+	return &s
 }
 
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
@@ -76,9 +77,8 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	defer cancel()
 	lag := f.lag()
 	out := &Status{Blocking: f.live.Bool(setBlocking), LagSeconds: int64(lag.Seconds()), Percent: 100}
-	for id, answer := range f.router.OldCallNodes(ctx, askStatus, nil) { // order: one node answers
-		var job jobStatus
-		if json.Unmarshal(answer, &job) == nil {
+	for id, job := range f.router.CallNodes(ctx, askStatus, rpc.None{}) { // order: one node answers
+		if job != nil {
 			node, _ := cluster.NodeByID(f.control, id)
 			out.Node, out.Server, out.Problem, out.Text = node.Name, job.Server, job.Problem, job.Recovery
 		}

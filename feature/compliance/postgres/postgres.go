@@ -80,7 +80,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 	reg.Schedule(f.exporting())
 	reg.Pipeline.Escrow.Add(&gate{f: f})
-	reg.OldOnCallNode(askStatus, f.answerStatus)
+	reg.OnCallNode(askStatus, f.answerStatus)
 	reg.OnStop(func(context.Context) {
 		f.stopped.Store(true)
 		f.client.close()

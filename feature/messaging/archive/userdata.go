@@ -22,7 +22,7 @@ func (*Feature) UserData() []userdata.Kind {
 type prefsData struct{ Archiving *state.Prefs }
 
 func getPrefs(r fsm.Reader, who jid.JID, _ userdata.MapJID) (out prefsData, have bool) {
-	if _, have = r.Get(state.Table, []byte(who.String())); have {
+	if have = state.Table.Has(r, who.String()); have {
 		out.Archiving = new(state.Get(r, who.String()))
 	}
 	return out, have
@@ -59,7 +59,7 @@ func importPrefs(im *userdata.Import, el *stanza.Element) {
 	if !ok {
 		return
 	}
-	if _, have := im.State.Get(state.Table, []byte(im.User.String())); have {
+	if state.Table.Has(im.State, im.User.String()) {
 		im.Add(it)
 		return
 	}

@@ -71,7 +71,7 @@ func (f *Feature) Privileged(account jid.JID) bool {
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
-	reg.OldOnCall(callSend, f.handleSend)
+	reg.OnCall(callSend, f.handleSend)
 	reg.OnStop(func(context.Context) { f.stop.Do(func() { close(f.stopped) }) })
 	reg.Pipeline.RecipientPolicy.Add(f.refuseReplies)
 	f.setupUsage(reg)

@@ -2,7 +2,6 @@ package bots
 
 import (
 	"context"
-	"encoding/json"
 	"strings"
 	"time"
 
@@ -65,18 +64,17 @@ func (f *Feature) submit(ctx context.Context, account jid.JID, s submission, all
 }
 
 func (f *Feature) call(ctx context.Context, account jid.JID, s submission) (string, error) {
-	body, _ := json.Marshal(s) // cannot fail
 	ctx, cancel := context.WithTimeout(ctx, sendTimeout)
 	defer cancel()
-	reply, err := f.r.OldCall(ctx, account, callSend, body)
+	reply, err := f.r.Call(ctx, account, callSend, s)
 	if fault.Is(err, fault.Timeout) {
 		err = refusal(fault.Unavailable, "the cluster did not confirm the message in time; try again with the same idempotency key")
 	}
-	return string(reply), err
+	return reply, err
 }
 
 // postponed replies to a request whose turn has not come, and reports whether it did.
-func (f *Feature) postponed(s submission, reply func([]byte, error)) bool {
+func (f *Feature) postponed(s submission, reply func(string, error)) bool {
 	if s.Turn != nil && s.Turn.Due {
 		return false
 	}
@@ -92,9 +90,9 @@ func (f *Feature) postponed(s submission, reply func([]byte, error)) bool {
 	}
 
 	if s.Turn == nil {
-		reply(nil, errRateLimited)
+		reply("", errRateLimited)
 	} else {
-		reply([]byte(delayPrefix+delay.String()), nil)
+		reply(delayPrefix+delay.String(), nil)
 	}
 	return true
 }

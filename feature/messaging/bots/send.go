@@ -5,7 +5,6 @@ import (
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -18,21 +17,22 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/botapi"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
 
-const (
-	callSend = "bots.send"
-	resource = "bot" // of the sender's full JID
-)
+// callSend returns the ID of the stanza that holds the idempotency key, or delayPrefix and a duration.
+const callSend rpc.Actor[submission, string] = "bots.send"
+
+const resource = "bot" // of the sender's full JID
 
 var (
 	errRevoked  = refusal(fault.Unauthorized, "the webhook URL or bot token was revoked")
 	errDisabled = refusal(fault.Forbidden, "the sender's account is disabled")
 )
 
-// submission is the body of callSend.
+// submission is the request of callSend.
 type submission struct {
 	rooms.Post
 	botapi.Message
@@ -136,16 +136,11 @@ func (f *Feature) prepare(from sender, m botapi.Message, key string) (none submi
 	return submission{Post: post, Message: m}, nil
 }
 
-// handleSend runs in the account's actor. It replies with the ID of the stanza that holds the idempotency key.
-func (f *Feature) handleSend(c *router.Ctx, body []byte, reply func([]byte, error)) {
-	var s submission
-	if err := json.Unmarshal(body, &s); err != nil {
-		reply(nil, err)
-		return
-	}
+// handleSend runs in the account's actor.
+func (f *Feature) handleSend(c *router.Ctx, s submission, reply func(string, error)) {
 	// A retry of a committed message succeeds even if a new message would be refused by now.
 	if earlier, err := message.Earlier(c.Messages(), s.Idempotency, time.Now()); earlier != nil || err != nil {
-		reply([]byte(earlier.GetId()), err)
+		reply(earlier.GetId(), err)
 		return
 	}
 	if f.postponed(s, reply) {
@@ -161,11 +156,11 @@ func (f *Feature) handleSend(c *router.Ctx, body []byte, reply func([]byte, erro
 	}
 	p := marked(stanza.NewBuilder("").TextElement("body", "", s.Text).Bytes())
 	if err := f.checkRecipient(c, p); err != nil {
-		reply(nil, err)
+		reply("", err)
 		return
 	}
 	if err := f.r.CheckContent(p); err != nil {
-		reply(nil, refusal(fault.Forbidden, err.Text))
+		reply("", refusal(fault.Forbidden, err.Text))
 		return
 	}
 	if !f.r.Filtering() {
@@ -179,9 +174,9 @@ func (f *Feature) handleSend(c *router.Ctx, body []byte, reply func([]byte, erro
 			defer c.SetAdmissionKey("")
 			f.commit(c, marked(admitted.Without(func(ch *stanza.Child) bool { return ch.Space == stanza.NSBot }).Inner), s.Post, reply)
 		case rejection.Type == stanza.Wait:
-			reply(nil, refusal(fault.Unavailable, "the compliance server or the external archive is unavailable; try again"))
+			reply("", refusal(fault.Unavailable, "the compliance server or the external archive is unavailable; try again"))
 		default:
-			reply(nil, refusal(fault.Forbidden, "the message was rejected by a compliance policy"))
+			reply("", refusal(fault.Forbidden, "the message was rejected by a compliance policy"))
 		}
 	})
 }
@@ -211,12 +206,12 @@ func (f *Feature) checkRecipient(c *router.Ctx, p *stanza.Packet) error {
 	return nil
 }
 
-func (f *Feature) commit(c *router.Ctx, p *stanza.Packet, post rooms.Post, reply func([]byte, error)) {
+func (f *Feature) commit(c *router.Ctx, p *stanza.Packet, post rooms.Post, reply func(string, error)) {
 	if p.Type == stanza.TypeGroupchat {
-		f.rooms.Post(c, p, post, reply)
+		f.rooms.Post(c, p, post, func(id []byte, err error) { reply(string(id), err) })
 		return
 	}
 	f.messages.PersistOnce(c, p, post.Idempotency, func(c *router.Ctx, err error) {
-		reply([]byte(message.CommittedID(c.Messages(), post.Idempotency)), err)
+		reply(message.CommittedID(c.Messages(), post.Idempotency), err)
 	})
 }

@@ -133,9 +133,7 @@ func (b *backlog) addWallChange(change router.WallChange) {
 // next returns the next pairs. It lists the pairs of users and rooms only as they are needed, which bounds the memory.
 func (b *backlog) next(r fsm.Reader) (batch []pair, bulk bool) {
 	if b.all.Swap(false) {
-		for _, key := range fsm.Keys(r, rooms.Rooms, nil) {
-			b.rooms.add(true, string(key))
-		}
+		b.rooms.add(true, slices.Collect(rooms.Rooms.Keys(r))...)
 		b.rooms.add(true, state.Rooms(r)...)
 	}
 	walled, _ := b.walled.take(state.MaxChanges)
@@ -171,46 +169,47 @@ func (f *Feature) watch(reg *router.Registry) {
 			f.wake.Send()
 		}
 	}
-	on := func(t fsm.AnyTable, add func(b *backlog, ch fsm.Change, key []string)) {
-		reg.Watch(t, func(ch fsm.Change) { note(func(b *backlog) { add(b, ch, fsm.SplitKey(ch.Key)) }) })
+	on := func(t fsm.AnyTable, add func(b *backlog, ch fsm.Change)) {
+		reg.Watch(t, func(ch fsm.Change) { note(func(b *backlog) { add(b, ch) }) })
 	}
-	on(rooms.Affiliations, func(b *backlog, ch fsm.Change, key []string) {
-		b.pairs.add(false, pair{key[0], key[1]})
+	on(rooms.Affiliations, func(b *backlog, ch fsm.Change) {
+		key := rooms.Affiliations.KeyOf(ch)
+		b.pairs.add(false, pair{key.Room, key.JID})
 		_, now, _ := rooms.DecodePerson(ch)
-		isDomain := !strings.Contains(key[1], "@")
+		isDomain := !strings.Contains(key.JID, "@")
 		wallsCount := f.r.Walls() != nil || b.hadWalls.Load()
 		ownerCounts := wallsCount && max(now.Affiliation, rooms.FormerAffiliation(ch)) == rooms.Owner
 		if isDomain || ownerCounts {
-			b.rooms.add(false, key[0])
+			b.rooms.add(false, key.Room)
 		}
 	})
-	on(rooms.Rooms, func(b *backlog, ch fsm.Change, key []string) {
+	on(rooms.Rooms, func(b *backlog, ch fsm.Change) {
 		if rooms.ChangesAccess(ch) {
-			b.rooms.add(false, key[0])
+			b.rooms.add(false, rooms.Rooms.KeyOf(ch))
 		}
 	})
-	on(rooms.MemberGroups, func(b *backlog, _ fsm.Change, key []string) { b.rooms.add(false, key[0]) })
-	on(groups.Members, func(b *backlog, ch fsm.Change, _ []string) {
+	on(rooms.MemberGroups, func(b *backlog, ch fsm.Change) { b.rooms.add(false, rooms.MemberGroups.KeyOf(ch).Room) })
+	on(groups.Members, func(b *backlog, ch fsm.Change) {
 		if _, name, changesRights := groups.DecodeMember(ch); changesRights {
 			b.users.add(true, name)
 		}
 	})
-	on(user.Table, func(b *backlog, ch fsm.Change, key []string) {
+	on(user.Table, func(b *backlog, ch fsm.Change) {
 		if ch.Before == nil {
-			b.users.add(true, key[0])
+			b.users.add(true, user.Table.KeyOf(ch))
 		}
 	})
-	on(user.MoveTable, func(b *backlog, _ fsm.Change, key []string) { b.users.add(true, key[0]) })
+	on(user.MoveTable, func(b *backlog, ch fsm.Change) { b.users.add(true, user.MoveTable.KeyOf(ch)) })
 	// A record may have been written on the basis of an older state, or have moved to another JID.
 	reg.Watch(state.Records, func(ch fsm.Change) {
-		key := fsm.SplitKey(ch.Key)
-		p := pair{key[0], key[1]}
+		key := state.Records.KeyOf(ch)
+		p := pair{key.Room, key.User}
 		if b := f.backlog.Load(); b != nil && !b.expects(p, ch) {
 			note(func(b *backlog) { b.pairs.add(true, p) })
 		}
 	})
-	on(config.SettingTable, func(b *backlog, _ fsm.Change, key []string) {
-		if key[0] == bookmarkMembers.Name() {
+	on(config.SettingTable, func(b *backlog, ch fsm.Change) {
+		if config.SettingTable.KeyOf(ch).Name == bookmarkMembers.Name() {
 			b.all.Store(true)
 		}
 	})

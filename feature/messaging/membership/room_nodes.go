@@ -9,13 +9,26 @@ import (
 
 	"muster/internal/jid"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 )
 
 // Clients join a room as soon as they get its bookmark, and do not retry after a refusal. A bookmark therefore waits
 // until the room's node has applied the membership.
 
-// methodApplied returns a node's applied index of the control log, in eight bytes.
-const methodApplied = "membership.applied"
+// methodApplied returns a node's applied index of the control log.
+const methodApplied rpc.Node[rpc.None, appliedIndex] = "membership.applied"
+
+// appliedIndex is sent in eight bytes.
+type appliedIndex uint64
+
+// EncodeRPC implements rpc.Encoding.
+func (i *appliedIndex) EncodeRPC() []byte { return binary.BigEndian.AppendUint64(nil, uint64(*i)) }
+
+// DecodeRPC implements rpc.Encoding.
+func (i *appliedIndex) DecodeRPC(body []byte) error {
+	_, err := binary.Decode(body, binary.BigEndian, i)
+	return err
+}
 
 const (
 	roomNodeTimeout = 5 * time.Second // so that a stalled node does not stop the bookmarks of all rooms
@@ -23,9 +36,7 @@ const (
 	roomNodePoll    = 10 * time.Millisecond
 )
 
-func (f *Feature) serveApplied([]byte) []byte {
-	return binary.BigEndian.AppendUint64(nil, f.r.State().Index())
-}
+func (f *Feature) serveApplied(rpc.None) appliedIndex { return appliedIndex(f.r.State().Index()) }
 
 // dueUpdates returns the updates of a batch, after waiting for the nodes of their rooms.
 func (f *Feature) dueUpdates(ctx context.Context, b *backlog, batch []pair) []update {
@@ -74,8 +85,8 @@ func (f *Feature) awaitNode(ctx context.Context, node uint32, index uint64) erro
 	defer cancel()
 
 	for {
-		reply, err := f.r.OldCallNode(ctx, node, methodApplied, nil)
-		if err == nil && len(reply) == 8 && binary.BigEndian.Uint64(reply) >= index {
+		applied, err := f.r.CallNode(ctx, node, methodApplied, rpc.None{})
+		if err == nil && uint64(applied) >= index {
 			return nil
 		}
 

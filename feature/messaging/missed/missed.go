@@ -122,7 +122,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}})
 	reg.Pipeline.Observe.Add(f.presenceSent)
 	reg.OnUnbind(f.noteSeen)
-	reg.OldOnCall(callUnread, f.answerUnread)
+	reg.OnCall(callUnread, f.answerUnread)
 	reg.Schedule(f.job())
 	return nil
 }

@@ -2,7 +2,6 @@ package missed
 
 import (
 	"context"
-	"encoding/json"
 	"net/url"
 	"path"
 	"regexp"
@@ -15,12 +14,26 @@ import (
 	rooms "muster/feature/messaging/rooms/state"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
 
+const callUnread rpc.Actor[unreadSince, []conversation] = "missed.unread"
+
+// unreadSince is sent as RFC 3339 text, without JSON's quotes.
+type unreadSince struct{ time.Time }
+
+// EncodeRPC implements rpc.Encoding.
+func (s *unreadSince) EncodeRPC() []byte {
+	text, _ := s.MarshalText() // its year has four digits
+	return text
+}
+
+// DecodeRPC implements rpc.Encoding.
+func (s *unreadSince) DecodeRPC(body []byte) error { return s.UnmarshalText(body) }
+
 const (
-	callUnread  = "missed.unread"
 	callTimeout = 10 * time.Second
 
 	maxListed = 5   // messages of one conversation, the newest
@@ -47,26 +60,15 @@ type missedMessage struct {
 }
 
 // unread asks a user's home node for what the user has missed after a time, newest conversation first.
-func (f *Feature) unread(ctx context.Context, u jid.JID, since time.Time) (all []conversation, err error) {
+func (f *Feature) unread(ctx context.Context, u jid.JID, since time.Time) ([]conversation, error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 
-	request, _ := since.MarshalText() // its year has four digits
-	answer, err := f.r.OldCall(ctx, u, callUnread, request)
-	if err != nil {
-		return nil, err
-	}
-	return all, json.Unmarshal(answer, &all)
+	return f.r.Call(ctx, u, callUnread, unreadSince{since})
 }
 
-func (f *Feature) answerUnread(c *router.Ctx, request []byte, reply func([]byte, error)) {
-	var since time.Time
-	if err := since.UnmarshalText(request); err != nil {
-		reply(nil, err)
-		return
-	}
-
-	f.inbox.Unread(c, since, func(c *router.Ctx, listed []inbox.Unread, err error) {
+func (f *Feature) answerUnread(c *router.Ctx, since unreadSince, reply func([]conversation, error)) {
+	f.inbox.Unread(c, since.Time, func(c *router.Ctx, listed []inbox.Unread, err error) {
 		if err != nil {
 			reply(nil, err)
 			return
@@ -77,11 +79,11 @@ func (f *Feature) answerUnread(c *router.Ctx, request []byte, reply func([]byte,
 			if unread.Room && !f.hasLoggedIn(c.User()) {
 				continue
 			}
-			if missed := f.describe(c.User(), unread, since); missed.Count > 0 {
+			if missed := f.describe(c.User(), unread, since.Time); missed.Count > 0 {
 				all = append(all, missed)
 			}
 		}
-		reply(json.Marshal(all))
+		reply(all, nil)
 	})
 }
 

@@ -56,21 +56,21 @@ func (l *lastItemNodes) hasAny(r fsm.Reader, owner jid.JID, wanted []string, sin
 // changed must see a change of state.Nodes or state.Items before its notification is sent. Changes of other nodes, such
 // as read markers, leave the owner cached.
 func (l *lastItemNodes) changed(r fsm.Reader, ch fsm.Change) {
-	key := fsm.SplitKey(ch.Key)
-	owner, err := jid.Parse(key[0])
+	key := state.ChangedNode(ch)
+	owner, err := jid.Parse(key.Holder)
 	if err != nil {
 		return
 	}
 
 	sendsLast := false
 	if ch.Table == state.Nodes {
-		n, exists := state.GetNode(r, owner, key[1])
+		n, exists := state.GetNode(r, owner, key.Node)
 		sendsLast = exists && sendsLastOnPresence(n)
 	}
 
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if sendsLast || slices.ContainsFunc(l.byOwner[owner], func(n lastItemNode) bool { return n.name == key[1] }) {
+	if sendsLast || slices.ContainsFunc(l.byOwner[owner], func(n lastItemNode) bool { return n.name == key.Node }) {
 		delete(l.byOwner, owner)
 	}
 }

@@ -38,7 +38,7 @@ func (f *Feature) writeContributions(_ context.Context, u *user.User, b *stanza.
 		if size > userdata.PartBytes {
 			return strconv.Itoa(i), nil
 		}
-		holder, node, id := all[i][0], all[i][1], all[i][2]
+		holder, node, id := all[i].Holder, all[i].Node, all[i].ID
 		if it, ok := state.GetItem(f.reg.Router().State(), jid.MustParse(holder), node, id); ok {
 			b.Open("published", userdata.NSAccess, "at", holder, "node", node, "time", it.Time.UTC().Format(time.RFC3339))
 			b.Open("item", stanza.NSPubSub, "id", id).Raw(it.XML).Close().Close().Text("\n")

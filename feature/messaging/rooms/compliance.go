@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"crypto/rand"
 	"slices"
+	"strings"
 	"time"
 
 	message "muster/feature/messaging/message/state"
@@ -30,14 +31,15 @@ func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
 
 // answerCompliance lets a search find the rooms of an occupant whose join is not in the record.
 func (f *Feature) answerCompliance(reg *router.Registry) {
-	reg.OnCallNode(compliance.AskRooms, func(body []byte) (lines []byte) {
-		who, _ := jid.Parse(string(body)) // the zero JID is in no room
+	reg.OnCallNode(compliance.AskRooms, func(bare string) string {
+		who, _ := jid.Parse(bare) // the zero JID is in no room
 		f.mu.Lock()
 		defer f.mu.Unlock()
+		var lines strings.Builder
 		for _, room := range f.joined[who] {
-			lines = append(lines, room.String()+"\n"...)
+			lines.WriteString(room.String() + "\n")
 		}
-		return lines
+		return lines.String()
 	})
 }
 

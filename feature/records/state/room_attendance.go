@@ -1,6 +1,7 @@
 package state
 
 import (
+	"muster/internal/rpc"
 	"regexp"
 	"slices"
 	"time"
@@ -13,7 +14,7 @@ type Stay struct {
 }
 
 // AskRooms is the RPC in which a node lists its rooms that a bare JID is in now, a line each.
-const AskRooms = "compliance.rooms"
+const AskRooms rpc.Node[string, string] = "compliance.rooms"
 
 // Broadcast lists the types of the records that all occupants receive, if they are addressed to the room itself.
 var Broadcast = []Type{Groupchat, Correction, Retraction, Moderation, Receipt}

@@ -24,13 +24,15 @@ const (
 )
 
 // Table holds the announcements by ID.
-var Table = fsm.NewTable[[]byte, []byte]("announcements.items", fsm.Impersonal).Since(7)
+var Table = fsm.NewTable[uint64, *pb.Announcement]("announcements.items", fsm.Impersonal).Since(7)
 
 var (
-	received = fsm.NewTable[[]byte, []byte]("announcements.received", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(7) // user → ID
-	counters = fsm.NewTable[[]byte, []byte]("announcements.counters", fsm.Impersonal).Since(7)                              // ID → number of recipients; lastID → ID
-	lastID   = []byte("last")
+	received   = fsm.NewTable[string, uint64]("announcements.received", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(7) // user → ID
+	counters   = fsm.NewTable[string, uint64]("announcements.counters", fsm.Impersonal).Since(7)                              // lastID → ID; and recipients
+	recipients = counters.As[uint64, uint64]()                                                                                // ID → number of recipients
 )
+
+const lastID = "last"
 
 var (
 	errSize      = fault.Declare("announcement.size", fault.BadRequest, "the announcement is empty or too long")
@@ -47,7 +49,7 @@ func Module() fsm.Module {
 		Handlers: map[log.Kind]fsm.Handler{log.AnnouncementPut: fsm.Handle(put), log.AnnouncementRemove: fsm.Handle(remove), log.AnnouncementDelivered: fsm.Handle(delivered)},
 		UserDeleted: func(tx *fsm.Tx, name string) error {
 			if Received(tx, name) != 0 {
-				tx.Delete(received, []byte(name))
+				received.Delete(tx, name)
 			}
 			return nil
 		},
@@ -102,8 +104,8 @@ func DeliveredEntry(receipts ...Receipt) *log.Entry {
 
 // All returns the stored announcements, oldest first, including expired ones.
 func All(r fsm.Reader) (all []Announcement) {
-	for key, row := range fsm.Rows[pb.Announcement](r, Table, nil) {
-		all = append(all, Announcement{binary.BigEndian.Uint64(key), row.Subject, row.Body, time.Unix(row.Created, 0).UTC(), time.Unix(row.Expires, 0).UTC()})
+	for id, row := range Table.All(r) {
+		all = append(all, Announcement{id, row.Subject, row.Body, time.Unix(row.Created, 0).UTC(), time.Unix(row.Expires, 0).UTC()})
 	}
 	return all
 }
@@ -114,19 +116,10 @@ func Active(r fsm.Reader, now time.Time) []Announcement {
 }
 
 // Received returns the ID of the last announcement that a user has received, or 0.
-func Received(r fsm.Reader, name string) uint64 { return number(r, received, []byte(name)) }
+func Received(r fsm.Reader, name string) uint64 { return received.Value(r, name) }
 
 // Recipients returns how many users have received an announcement.
-func Recipients(r fsm.Reader, id uint64) uint64 { return number(r, counters, encode(id)) }
-
-func encode(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
-
-func number(r fsm.Reader, t fsm.AnyTable, key []byte) uint64 {
-	if value, ok := r.Get(t, key); ok {
-		return binary.BigEndian.Uint64(value)
-	}
-	return 0
-}
+func Recipients(r fsm.Reader, id uint64) uint64 { return recipients.Value(r, id) }
 
 func put(tx *fsm.Tx, body *pb.Announcement) error {
 	active := Active(tx, tx.Time())
@@ -138,31 +131,31 @@ func put(tx *fsm.Tx, body *pb.Announcement) error {
 	case len(active) >= MaxActive:
 		return errLimit.New("", strconv.Itoa(MaxActive))
 	}
-	id := encode(number(tx, counters, lastID) + 1)
-	tx.Put(counters, lastID, id)
-	tx.Save(Table, id, body)
-	tx.SetResult(id)
+	id := counters.Value(tx, lastID) + 1
+	counters.Put(tx, lastID, id)
+	Table.Put(tx, id, body)
+	tx.SetResult(binary.BigEndian.AppendUint64(nil, id))
 	return nil
 }
 
 func remove(tx *fsm.Tx, body *pb.Remove) error {
-	if _, ok := tx.Get(Table, encode(body.Id)); !ok {
+	if !Table.Has(tx, body.Id) {
 		return errUnknown.New(strconv.FormatUint(body.Id, 10))
 	}
-	tx.Delete(Table, encode(body.Id))
-	tx.Delete(counters, encode(body.Id))
+	Table.Delete(tx, body.Id)
+	recipients.Delete(tx, body.Id)
 	return nil
 }
 
 func delivered(tx *fsm.Tx, body *pb.Delivered) error {
-	all, last := All(tx), number(tx, counters, lastID)
+	all, last := All(tx), counters.Value(tx, lastID)
 	gained := make([]uint64, len(all))
 	for _, r := range body.Receipts {
 		before := Received(tx, r.User)
 		if holder, ok := RecipientOf(tx, r.User); !ok || holder.Created != r.Account || r.Id <= before || r.Id > last {
 			continue
 		}
-		tx.Put(received, []byte(r.User), encode(r.Id))
+		received.Put(tx, r.User, r.Id)
 		for i, a := range all {
 			if before < a.ID && a.ID <= r.Id {
 				gained[i]++
@@ -171,7 +164,7 @@ func delivered(tx *fsm.Tx, body *pb.Delivered) error {
 	}
 	for i, a := range all {
 		if gained[i] > 0 {
-			tx.Put(counters, encode(a.ID), encode(Recipients(tx, a.ID)+gained[i]))
+			recipients.Put(tx, a.ID, Recipients(tx, a.ID)+gained[i])
 		}
 	}
 	return nil

@@ -2,7 +2,6 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"strconv"
 	"time"
 
@@ -12,7 +11,12 @@ import (
 
 // occupantSeeds holds the seeds of local and peer accounts that were renamed or have moved. A row applies only to the
 // generation that it names, which is 0 for a peer's user, so a new local account never inherits one.
-var occupantSeeds = fsm.NewTable[[]byte, []byte]("archive.occupant-seeds", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(user.SinceHandover) // user.ReleaseKey → generation, seed
+var occupantSeeds = fsm.NewTable[[]byte, seedRow]("archive.occupant-seeds", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(user.SinceHandover) // by user.ReleaseKey
+
+type seedRow struct {
+	Generation uint64
+	Seed       string
+}
 
 // OccupantSeed returns the value from which this cluster's MUC rooms derive the occupant IDs (XEP-0421) of a bare JID's
 // present holder. It differs between the holders of a JID, and stays with an account through renames and moves.
@@ -43,22 +47,22 @@ func remoteSeed(r fsm.Reader, name string) string {
 }
 
 func storedSeed(r fsm.Reader, name string, generation uint64) (string, bool) {
-	v, ok := r.Get(occupantSeeds, user.ReleaseKey(name))
-	if !ok || binary.BigEndian.Uint64(v) != generation {
+	row, ok := occupantSeeds.Get(r, user.ReleaseKey(name))
+	if !ok || row.Generation != generation {
 		return "", false
 	}
-	return string(v[8:]), true
+	return row.Seed, true
 }
 
 func putSeed(tx *fsm.Tx, name string, generation uint64, seed string) {
 	if tx.Version() >= user.SinceHandover {
-		tx.Put(occupantSeeds, user.ReleaseKey(name), append(binary.BigEndian.AppendUint64(nil, generation), seed...))
+		occupantSeeds.Put(tx, user.ReleaseKey(name), seedRow{generation, seed})
 	}
 }
 
 func deleteSeed(tx *fsm.Tx, name string) {
 	if tx.Version() >= user.SinceHandover {
-		tx.Delete(occupantSeeds, user.ReleaseKey(name))
+		occupantSeeds.Delete(tx, user.ReleaseKey(name))
 	}
 }
 

@@ -3,14 +3,12 @@ package state
 import (
 	"slices"
 
-	"muster/feature/messaging/archive/state/archivepb"
 	"muster/fsm"
 	"muster/fsm/user"
 )
 
 var mentions = fsm.NewMentions("archive.mentions", user.SinceRename, Table, func(_, value []byte) []string {
-	var row archivepb.Prefs
-	fsm.Decode(Table, value, &row)
+	row := Table.Decode(value)
 	return slices.Concat(row.Always, row.Never)
 })
 
@@ -24,9 +22,9 @@ func moveOwn(tx *fsm.Tx, from, to string) error {
 // renameUser moves the user's preferences and updates the lists of others.
 func renameUser(tx *fsm.Tx, from, to string) error {
 	holderRenamed(tx, from, to)
-	for _, key := range mentions.Rows(tx, from) {
-		var row archivepb.Prefs
-		fsm.Load(tx, Table, key, &row)
+	for _, stored := range mentions.Rows(tx, from) {
+		key := Table.DecodeKey(stored)
+		row := Table.Value(tx, key)
 		for _, list := range []*[]string{&row.Always, &row.Never} {
 			for i, j := range *list {
 				(*list)[i] = user.RenameJID(j, from, to)
@@ -34,7 +32,7 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 			slices.Sort(*list)
 			*list = slices.Compact(*list)
 		}
-		tx.Save(Table, key, &row)
+		Table.Put(tx, key, row)
 	}
 	tx.MovePrefix(Table, from, to)
 	return nil

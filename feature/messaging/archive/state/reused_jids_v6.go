@@ -3,7 +3,6 @@ package state
 import (
 	"bytes"
 	"cmp"
-	"encoding/binary"
 	"time"
 
 	peers "muster/feature/identity/peers/state"
@@ -13,15 +12,25 @@ import (
 
 // reusedJIDs lists the JIDs under which archives may have messages of an account that left at cluster version 6. From
 // version 7, no row is added, and a row moves with the JID's holder, whose messages keep their tag. A move to a peer cluster adds no row. Rows outlive deleted users, so JIDs are hashed.
-//
-// The value is a time in Unix nanoseconds. If the JID's only holder so far was renamed, the hash of its new JID follows.
-// Under mergeKey, the value is the log index of the latest rename onto the reused JID, and an author, for release 1.6.
-var reusedJIDs = fsm.NewTable[[]byte, []byte]("archive.reused-jids", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(user.SinceHandover)
+var reusedJIDs = fsm.NewTable[[]byte, holderChange]("archive.reused-jids", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(user.SinceHandover)
+
+type holderChange struct {
+	Time      int64  // Unix nanoseconds
+	RenamedTo []byte // hash of the new JID, if the JID's only holder so far was renamed
+}
+
+// merges are the rows of reusedJIDs at mergeKey. Release 1.6 reads them.
+var merges = reusedJIDs.As[[]byte, merge]()
+
+type merge struct {
+	Index  uint64 // of the latest rename onto the reused JID
+	Author uint64
+}
 
 // HolderChanged returns when a JID last changed its holder, or the zero time if no change is recorded.
 func HolderChanged(r fsm.Reader, name string) time.Time {
-	if v, ok := r.Get(reusedJIDs, user.ReleaseKey(name)); ok {
-		return time.Unix(0, int64(binary.BigEndian.Uint64(v)))
+	if row, ok := reusedJIDs.Get(r, user.ReleaseKey(name)); ok {
+		return time.Unix(0, row.Time)
 	}
 	return time.Time{}
 }
@@ -31,7 +40,7 @@ func putHolderChange(tx *fsm.Tx, name string, at time.Time, renamedTo []byte) {
 		at = last.Add(1)
 	}
 	if tx.Version() >= user.SinceHandover && !user.IsPlaceholder(name) {
-		tx.Put(reusedJIDs, user.ReleaseKey(name), append(binary.BigEndian.AppendUint64(nil, uint64(at.UnixNano())), renamedTo...))
+		reusedJIDs.Put(tx, user.ReleaseKey(name), holderChange{at.UnixNano(), renamedTo})
 	}
 }
 
@@ -47,13 +56,13 @@ func putMerge(tx *fsm.Tx, from, to string, firstHolder bool) {
 	if firstHolder {
 		author = Author(peers.RenamedIdentity(tx, from, to), tx.Time())
 	}
-	tx.Put(reusedJIDs, mergeKey(to), binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(nil, tx.Index()), author))
+	merges.Put(tx, mergeKey(to), merge{tx.Index(), author})
 }
 
 func holderLeft(tx *fsm.Tx, name string) error {
 	deleteSeed(tx, name)
 	if tx.Version() >= user.SinceAccountIDs {
-		tx.Delete(reusedJIDs, user.ReleaseKey(name))
+		reusedJIDs.Delete(tx, user.ReleaseKey(name))
 	} else {
 		putHolderChange(tx, name, tx.Time(), nil)
 	}
@@ -65,8 +74,8 @@ func moveTag(tx *fsm.Tx, from, to string) bool {
 	if tx.Version() < user.SinceAccountIDs {
 		return false
 	}
-	tx.Delete(reusedJIDs, user.ReleaseKey(to))
-	tx.Move(reusedJIDs, user.ReleaseKey(from), user.ReleaseKey(to))
+	reusedJIDs.Delete(tx, user.ReleaseKey(to))
+	reusedJIDs.Move(tx, user.ReleaseKey(from), user.ReleaseKey(to))
 	return true
 }
 
@@ -80,9 +89,9 @@ func holderRenamed(tx *fsm.Tx, from, to string) {
 		return
 	}
 	changed := HolderChanged(tx, from)
-	switch v, reused := tx.Get(reusedJIDs, user.ReleaseKey(to)); {
-	case reused && changed.IsZero() && bytes.Equal(v[8:], user.ReleaseKey(from)): // the rename is undone
-		tx.Delete(reusedJIDs, user.ReleaseKey(to))
+	switch row, reused := reusedJIDs.Get(tx, user.ReleaseKey(to)); {
+	case reused && changed.IsZero() && bytes.Equal(row.RenamedTo, user.ReleaseKey(from)): // the rename is undone
+		reusedJIDs.Delete(tx, user.ReleaseKey(to))
 	case reused:
 		putMerge(tx, from, to, changed.IsZero())
 		putHolderChange(tx, to, tx.Time(), nil)
@@ -97,13 +106,12 @@ func holderRenamed(tx *fsm.Tx, from, to string) {
 }
 
 // refuseRedate refuses if a JID changed its holder after now: new messages would count as the previous holder's.
-func refuseRedate(tx *fsm.Tx, now time.Time) (_ bool, err error) {
+func refuseRedate(tx *fsm.Tx, now time.Time) (bool, error) {
 	holderKey := len(user.ReleaseKey(""))
-	tx.Scan(reusedJIDs, nil, nil, func(k, v []byte) bool {
-		if len(k) == holderKey && int64(binary.BigEndian.Uint64(v)) > now.UnixNano() {
-			err = tx.CannotRedate(user.HolderChangeAhead)
+	for key, row := range reusedJIDs.All(tx) {
+		if len(key) == holderKey && row.Time > now.UnixNano() {
+			return false, tx.CannotRedate(user.HolderChangeAhead)
 		}
-		return err == nil
-	})
-	return false, err
+	}
+	return false, nil
 }

@@ -60,7 +60,10 @@ var (
 )
 
 // Table holds a row for each user who has chosen.
-var Table = fsm.NewTable[[]byte, []byte]("archive.prefs", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // user → Prefs
+var Table = fsm.NewTable[string, *archivepb.Prefs]("archive.prefs", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)) // by user
+
+// storedPrefs spares each message the empty row that Table.Get returns for a user who has not chosen.
+var storedPrefs = Table.As[string, []byte]()
 
 // Module returns the module of archive preferences.
 func Module() fsm.Module {
@@ -94,9 +97,8 @@ func Get(r fsm.Reader, owner string) Prefs {
 }
 
 func get(r fsm.Reader, owner string, choose bool, policy string) Prefs {
-	if value, ok := r.Get(Table, []byte(owner)); ok && choose { // fsm.Load would allocate a row for each message
-		var row archivepb.Prefs
-		fsm.Decode(Table, value, &row)
+	if value, ok := storedPrefs.Get(r, owner); ok && choose {
+		row := Table.Decode(value)
 		return Prefs{Default: Policy(row.Default), Always: row.Always, Never: row.Never}
 	}
 	parsed, _ := ParsePolicy(policy)
@@ -139,7 +141,7 @@ func SetEntry(u jid.JID, p Prefs) *log.Entry {
 
 // DeleteUser forgets a user's preferences; it is for user.Module.
 func DeleteUser(tx *fsm.Tx, name string) error {
-	tx.Delete(Table, []byte(name))
+	Table.Delete(tx, name)
 	return nil
 }
 
@@ -166,6 +168,6 @@ func set(tx *fsm.Tx, body *archivepb.Set) error {
 	if size > maxBytes {
 		return refuse(fault.TooLarge, "the lists are too long")
 	}
-	tx.Save(Table, []byte(body.User), &archivepb.Prefs{Default: p.Default, Always: p.Always, Never: p.Never})
+	Table.Put(tx, body.User, &archivepb.Prefs{Default: p.Default, Always: p.Always, Never: p.Never})
 	return nil
 }

@@ -24,9 +24,14 @@ const MaxChanges = 250
 
 // Tables of this module.
 var (
-	Records = fsm.NewTable[[]byte, *membershippb.Row]("membership.records", fsm.ByKey(2, fsm.WithAccount, fsm.Shown)).Since(Since) // room, user → Row
-	byUser  = fsm.NewTable[[]byte, []byte]("membership.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)           // user, room → empty
+	Records = fsm.NewTable[RecordKey, *membershippb.Row]("membership.records", fsm.ByKey(2, fsm.WithAccount, fsm.Shown)).Since(Since)
+	byUser  = fsm.NewTable[userRoomKey, fsm.None]("membership.users", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)
 )
+
+// RecordKey has the bare JIDs of a record.
+type RecordKey struct{ Room, User string }
+
+type userRoomKey struct{ User, Room string }
 
 var (
 	errTooMany   = fault.Declare("membership.too-many", fault.TooLarge, "the entry has too many changes")
@@ -120,34 +125,32 @@ func apply(tx *fsm.Tx, c *membershippb.Change) bool {
 	if !local && (c.Row.Remote || user.IsLocal(tx, jid.MustParse(c.User))) {
 		return true
 	}
-	put(tx, c.Room, c.User, fsm.Encode(c.Row))
+	put(tx, c.Room, c.User, c.Row)
 	if joined := status == Member && (old.Status != Member || old.Created != c.Row.Created); !joined || !local || len(c.Bookmark) == 0 {
 		return true
 	}
 	return pubsub.AddPrivateItem(tx, c.User, pubsub.BookmarksNode, c.Room, c.Bookmark)
 }
 
-func put(tx *fsm.Tx, room, name string, row []byte) {
-	tx.Put(Records, fsm.Key(room, name), row)
-	tx.Put(byUser, fsm.Key(name, room), nil)
+func put(tx *fsm.Tx, room, name string, row *membershippb.Row) {
+	Records.Put(tx, RecordKey{room, name}, row)
+	byUser.Add(tx, userRoomKey{name, room})
 }
 
 func remove(tx *fsm.Tx, room, name string) {
-	tx.Delete(Records, fsm.Key(room, name))
-	tx.Delete(byUser, fsm.Key(name, room))
+	Records.Delete(tx, RecordKey{room, name})
+	byUser.Delete(tx, userRoomKey{name, room})
 }
 
 // Get returns the record of a user and a room; the zero value if there is none.
 func Get(r fsm.Reader, room, name string) Record {
-	var row membershippb.Row
-	fsm.Load(r, Records, fsm.Key(room, name), &row)
+	row := Records.Value(r, RecordKey{room, name})
 	return Record{Status(row.Status), row.Created, row.Remote}
 }
 
 // After returns the record that a change of the table Records leaves; the zero value if it leaves none.
 func After(c fsm.Change) Record {
-	var row membershippb.Row
-	fsm.Decode(Records, c.After, &row)
+	row, _ := Records.After(c)
 	return Record{Status(row.Status), row.Created, row.Remote}
 }
 
@@ -155,29 +158,28 @@ func After(c fsm.Change) Record {
 func Bookmarked(r fsm.Reader, room, name string) bool { return Get(r, room, name).Status == Member }
 
 // Users returns the users who have a record for a room.
-func Users(r fsm.Reader, room string) []string { return secondParts(r, Records, room) }
-
-// RoomsOf returns the rooms for which a user has a record.
-func RoomsOf(r fsm.Reader, name string) []string { return secondParts(r, byUser, name) }
-
-// Rooms returns the rooms that have records.
-func Rooms(r fsm.Reader) (all []string) {
-	for from, found := []byte(nil), true; found; {
-		found = false
-		r.Scan(Records, nil, from, func(key, _ []byte) bool {
-			room := fsm.SplitKey(key)[0]
-			all, from, found = append(all, room), []byte(room+"\x01"), true
-			return false
-		})
+func Users(r fsm.Reader, room string) (all []string) {
+	for key := range Records.Keys(r, room) {
+		all = append(all, key.User)
 	}
 	return all
 }
 
-func secondParts(r fsm.Reader, t fsm.AnyTable, first string) (all []string) {
-	for _, key := range fsm.Keys(r, t, fsm.Prefix(first)) {
-		all = append(all, string(key[len(first)+1:]))
+// RoomsOf returns the rooms for which a user has a record.
+func RoomsOf(r fsm.Reader, name string) []string {
+	return byUser.Range(r, name).Map(func(key userRoomKey, _ fsm.None) string { return key.Room })
+}
+
+// Rooms returns the rooms that have records.
+func Rooms(r fsm.Reader) (all []string) {
+	for rest := Records.Range(r); ; {
+		key, _, ok := rest.First()
+		if !ok {
+			return all
+		}
+		all = append(all, key.Room)
+		rest = rest.From(RecordKey{Room: key.Room + "\x01"}) // behind all keys of that room
 	}
-	return all
 }
 
 func deleteUser(tx *fsm.Tx, name string) error {
@@ -199,7 +201,7 @@ func departUser(tx *fsm.Tx, name string) error {
 
 func renameUser(tx *fsm.Tx, from, to string) error {
 	for _, room := range RoomsOf(tx, from) {
-		row, _ := tx.Get(Records, fsm.Key(room, from))
+		row := Records.Value(tx, RecordKey{room, from})
 		remove(tx, room, from)
 		put(tx, room, to, row)
 	}

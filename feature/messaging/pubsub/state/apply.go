@@ -18,10 +18,10 @@ type shelf struct {
 	tx         *fsm.Tx
 	op         string
 	user, name string
-	node       pubsubpb.NodeRow
+	node       *pubsubpb.NodeRow
 	have       bool // the node exists
 	service    bool // user is the domain of a standalone service
-	account    pubsubpb.AccountRow
+	account    *pubsubpb.AccountRow
 }
 
 func open(tx *fsm.Tx, op, name, node string) (*shelf, error) {
@@ -36,9 +36,9 @@ func open(tx *fsm.Tx, op, name, node string) (*shelf, error) {
 	if err := s.checkName("node", node); err != nil {
 		return nil, err
 	}
-	s.have = fsm.Load(tx, Nodes, fsm.Key(name, node), &s.node)
+	s.node, s.have = Nodes.Get(tx, NodeKey{name, node})
 	table, key := s.quota()
-	fsm.Load(tx, table, key, &s.account)
+	s.account = table.Value(tx, key)
 	return s, nil
 }
 
@@ -72,9 +72,9 @@ func (s *shelf) checkName(what, name string) error {
 }
 
 func (s *shelf) save() {
-	s.tx.Save(Nodes, fsm.Key(s.user, s.name), &s.node)
+	Nodes.Put(s.tx, NodeKey{s.user, s.name}, s.node)
 	table, key := s.quota()
-	s.tx.Save(table, key, &s.account)
+	table.Put(s.tx, key, s.account)
 }
 
 // create makes the node.
@@ -146,10 +146,10 @@ func (s *shelf) put(it *pubsubpb.Item, author string) {
 	s.account.Bytes += size(it.Id, it.Xml)
 	if author != "" {
 		s.account.Contributed += size(it.Id, it.Xml)
-		s.tx.Put(contributed, fsm.Key(author, s.user, s.name, it.Id), strconv.AppendUint(nil, size(it.Id, it.Xml), 10))
+		contributed.Put(s.tx, contributedKey{author, s.user, s.name, it.Id}, strconv.FormatUint(size(it.Id, it.Xml), 10))
 	}
-	s.tx.Save(Items, fsm.Key(s.user, s.name, it.Id), &pubsubpb.ItemRow{Xml: it.Xml, Number: s.node.Last, Time: s.tx.Time().UnixNano(), Author: author})
-	s.tx.Put(order, orderKey(s.user, s.name, s.node.Last), []byte(it.Id))
+	Items.Put(s.tx, ItemKey{s.user, s.name, it.Id}, &pubsubpb.ItemRow{Xml: it.Xml, Number: s.node.Last, Time: s.tx.Time().UnixNano(), Author: author})
+	order.Put(s.tx, orderKey{s.user, s.name, sortable(s.node.Last)}, it.Id)
 }
 
 // size is what an item counts for: small ones cost something too.
@@ -157,13 +157,13 @@ func size(id string, xml []byte) uint64 { return uint64(len(id) + len(xml)) }
 
 // drop removes an item, if it is there.
 func (s *shelf) drop(id string) bool {
-	key := fsm.Key(s.user, s.name, id)
-	var row pubsubpb.ItemRow
-	if !fsm.Load(s.tx, Items, key, &row) {
+	key := ItemKey{s.user, s.name, id}
+	row, ok := Items.Get(s.tx, key)
+	if !ok {
 		return false
 	}
-	s.tx.Delete(Items, key)
-	s.tx.Delete(order, orderKey(s.user, s.name, row.Number))
+	Items.Delete(s.tx, key)
+	order.Delete(s.tx, orderKey{s.user, s.name, sortable(row.Number)})
 	s.node.Items--
 	s.account.Bytes -= size(id, row.Xml)
 	s.disown(id, row.Author, row.Xml)
@@ -174,7 +174,7 @@ func (s *shelf) drop(id string) bool {
 func (s *shelf) disown(id, author string, xml []byte) {
 	if author != "" {
 		s.account.Contributed -= size(id, xml)
-		s.tx.Delete(contributed, fsm.Key(author, s.user, s.name, id))
+		contributed.Delete(s.tx, contributedKey{author, s.user, s.name, id})
 	}
 }
 
@@ -188,14 +188,10 @@ func (s *shelf) trim() {
 	if surplus <= 0 {
 		return
 	}
-	var old []string
 	var last string
-	s.tx.Scan(order, fsm.Prefix(s.user, s.name), orderKey(s.user, s.name, s.node.First), func(k, id []byte) bool {
-		old, last = append(old, string(id)), fsm.SplitKey(k)[2]
-		return len(old) < surplus
-	})
-	for _, id := range old {
+	for key, id := range order.Range(s.tx, s.user, s.name).From(orderKey{s.user, s.name, sortable(s.node.First)}).Limit(surplus).All() {
 		s.drop(id)
+		last = key.Number
 	}
 	if number, err := strconv.ParseUint(last, 16, 64); err == nil && s.tx.Version() >= marksKept {
 		s.node.First = number + 1
@@ -222,28 +218,13 @@ func retract(tx *fsm.Tx, body *pubsubpb.Retract) error {
 // announce has the change feed tell of items that are removed; what it told
 // before is forgotten. Entries of one record keep one another's.
 func (s *shelf) announce(items ...string) {
-	s.clear(Retracted, fsm.Prefix(s.user, s.name), orderKey(s.user, s.name, s.node.Told), func(k []byte) bool {
-		return fsm.SplitKey(k)[2] < fmt.Sprintf("%016x", s.tx.Index())
-	})
+	told, now := sortable(s.node.Told), sortable(s.tx.Index())
+	Retracted.Range(s.tx, s.user, s.name).From(retractedKey{s.user, s.name, told, ""}).Before(retractedKey{s.user, s.name, now, ""}).Delete(s.tx)
 	if s.tx.Version() >= marksKept {
 		s.node.Told = s.tx.Index()
 	}
 	for _, id := range items {
-		s.tx.Put(Retracted, append(append(orderKey(s.user, s.name, s.tx.Index()), 0), id...), []byte{})
-	}
-}
-
-// clear deletes rows; from may be nil, and which for all of them.
-func (s *shelf) clear(t fsm.AnyTable, prefix, from []byte, which func(key []byte) bool) {
-	var all [][]byte
-	s.tx.Scan(t, prefix, from, func(k, _ []byte) bool {
-		if which == nil || which(k) {
-			all = append(all, slices.Clone(k))
-		}
-		return true
-	})
-	for _, k := range all {
-		s.tx.Delete(t, k)
+		Retracted.Add(s.tx, retractedKey{s.user, s.name, now, id})
 	}
 }
 
@@ -296,30 +277,25 @@ func (s *shelf) destroy() {
 	for _, p := range Listed(tx, jid.MustParse(s.user), s.name) {
 		unlist(tx, s.user, s.name, p.JID.String())
 	}
-	s.clear(Retracted, fsm.Prefix(s.user, s.name), nil, nil)
-	tx.Delete(Nodes, fsm.Key(s.user, s.name))
+	Retracted.DeleteAll(tx, s.user, s.name)
+	Nodes.Delete(tx, NodeKey{s.user, s.name})
 	if s.service {
-		tx.Delete(served, fsm.Key(s.user, s.name))
-		tx.Delete(created, fsm.Key(s.node.Creator, s.user, s.name))
+		served.Delete(tx, NodeKey{s.user, s.name})
+		created.Delete(tx, createdKey{s.node.Creator, s.user, s.name})
 	}
 	table, key := s.quota()
-	if s.account.Nodes--; s.account.Nodes == 0 {
-		tx.Delete(table, key)
-	} else {
-		tx.Save(table, key, &s.account)
-	}
+	s.account.Nodes--
+	table.PutOrDelete(tx, key, s.account, s.account.Nodes != 0)
 }
 
 // empty removes all items.
 func (s *shelf) empty() {
-	s.tx.Scan(Items, fsm.Prefix(s.user, s.name), nil, func(k, v []byte) bool {
-		it := itemOf(fsm.SplitKey(k)[2], v)
-		s.account.Bytes -= size(it.ID, it.XML)
-		s.disown(it.ID, it.Author, it.XML)
-		return true
-	})
-	s.clear(Items, fsm.Prefix(s.user, s.name), nil, nil)
-	s.clear(order, fsm.Prefix(s.user, s.name), nil, nil)
+	for key, row := range Items.All(s.tx, s.user, s.name) {
+		s.account.Bytes -= size(key.ID, row.Xml)
+		s.disown(key.ID, row.Author, row.Xml)
+	}
+	Items.DeleteAll(s.tx, s.user, s.name)
+	order.DeleteAll(s.tx, s.user, s.name)
 	s.node.Items = 0
 	if s.tx.Version() >= marksKept {
 		s.node.First = s.node.Last + 1
@@ -350,8 +326,7 @@ func person(tx *fsm.Tx, body *pubsubpb.Person) error {
 
 // listed returns what the node lists of a person.
 func (s *shelf) listed(who jid.JID) (row *pubsubpb.PersonRow, known bool) {
-	row = &pubsubpb.PersonRow{}
-	return row, fsm.Load(s.tx, People, fsm.Key(s.user, s.name, who.Bare().String()), row)
+	return People.Get(s.tx, personKey{s.user, s.name, who.Bare().String()})
 }
 
 // list keeps what the node lists of a person, who may be new there.
@@ -366,8 +341,8 @@ func (s *shelf) list(who jid.JID, row *pubsubpb.PersonRow, known bool) error {
 		}
 		fallthrough
 	default:
-		s.tx.Save(People, fsm.Key(s.user, s.name, name), row)
-		s.tx.Put(guests, fsm.Key(name, s.user, s.name), []byte{})
+		People.Put(s.tx, personKey{s.user, s.name, name}, row)
+		guests.Add(s.tx, guestKey{name, s.user, s.name})
 		if s.service {
 			indexOwner(s.tx, s.user, s.name, name, row.Affiliation)
 		}
@@ -377,16 +352,16 @@ func (s *shelf) list(who jid.JID, row *pubsubpb.PersonRow, known bool) error {
 
 // unlist forgets a person in a node, with all subscriptions.
 func unlist(tx *fsm.Tx, owner, node, who string) {
-	var row pubsubpb.PersonRow
-	if fsm.Load(tx, People, fsm.Key(owner, node, who), &row) && isService(owner) {
+	row, listed := People.Get(tx, personKey{owner, node, who})
+	if listed && isService(owner) {
 		countListed(tx, owner, node, -1)
 		indexOwner(tx, owner, node, who, "")
 	}
 	for _, sub := range row.Subscriptions {
 		unlease(tx, owner, node, who, sub)
 	}
-	tx.Delete(People, fsm.Key(owner, node, who))
-	tx.Delete(guests, fsm.Key(who, owner, node))
+	People.Delete(tx, personKey{owner, node, who})
+	guests.Delete(tx, guestKey{who, owner, node})
 }
 
 func (s *shelf) affiliate(row *pubsubpb.PersonRow, affiliation string) error {
@@ -449,32 +424,28 @@ func DeleteUser(tx *fsm.Tx, name string) error {
 	if err := deleteNodes(tx, name); err != nil {
 		return err
 	}
-	for _, key := range fsm.Keys(tx, guests, fsm.Prefix(name)) {
-		l := fsm.SplitKey(key)
-		unlist(tx, l[1], l[2], name)
+	for key := range guests.Keys(tx, name) {
+		unlist(tx, key.Holder, key.Node, name)
 	}
 	return releaseNodes(tx, name)
 }
 
 // deleteNodes removes a user's PEP nodes. The user's place in the nodes of others stays.
 func deleteNodes(tx *fsm.Tx, name string) error {
-	s := &shelf{tx: tx, user: name}
-	if fsm.Load(tx, accounts, []byte(name), &s.account); s.account.Contributed > 0 {
-		tx.Scan(Items, fsm.Prefix(name), nil, func(k, v []byte) bool {
-			parts := fsm.SplitKey(k)
-			it := itemOf(parts[2], v)
-			s.name = parts[1]
-			s.disown(it.ID, it.Author, it.XML)
-			return true
-		})
+	s := &shelf{tx: tx, user: name, account: accounts.Value(tx, name)}
+	if s.account.Contributed > 0 {
+		for key, row := range Items.All(tx, name) {
+			s.name = key.Node
+			s.disown(key.ID, row.Author, row.Xml)
+		}
 	}
+
 	for _, t := range []fsm.AnyTable{Nodes, Items, order, Retracted} {
-		s.clear(t, fsm.Prefix(name), nil, nil)
+		t.Bytes().DeleteAll(tx, name)
 	}
-	for _, key := range fsm.Keys(tx, People, fsm.Prefix(name)) {
-		l := fsm.SplitKey(key)
-		unlist(tx, name, l[1], l[2])
+	for key := range People.Keys(tx, name) {
+		unlist(tx, name, key.Node, key.JID)
 	}
-	tx.Delete(accounts, []byte(name))
+	accounts.Delete(tx, name)
 	return nil
 }

@@ -59,7 +59,7 @@ func contribute(tx *fsm.Tx, body *pubsubpb.Contribute) error {
 		}
 	}
 	person := GetPerson(tx, jid.MustParse(s.user), s.name, author)
-	if !MayPublish(nodeOf(jid.MustParse(s.user), s.name, &s.node), person) {
+	if !MayPublish(nodeOf(jid.MustParse(s.user), s.name, s.node), person) {
 		return s.refuse(fault.Forbidden, "you may not publish here")
 	}
 	wanted, err := read(body.Options, options, MaxItemsPerNode.Get(tx, 0), tx.Version())
@@ -104,8 +104,10 @@ func contribute(tx *fsm.Tx, body *pubsubpb.Contribute) error {
 
 // mine refuses to touch an item of somebody else.
 func (s *shelf) mine(id, author string, named bool) error {
-	var row pubsubpb.ItemRow
-	if !named && configOf(s.node.Options).Is(PersistItems) && fsm.Load(s.tx, Items, fsm.Key(s.user, s.name, id), &row) && row.Author != author {
+	if named || !configOf(s.node.Options).Is(PersistItems) {
+		return nil
+	}
+	if row, ok := Items.Get(s.tx, ItemKey{s.user, s.name, id}); ok && row.Author != author {
 		return s.refuse(fault.Forbidden, "this item is somebody else's")
 	}
 	return nil
@@ -128,39 +130,35 @@ func (s *shelf) fits(author string, named bool) error {
 	if named {
 		return nil
 	}
-	return s.withinShare(fsm.Prefix(author, s.user))
+	return s.withinShare(author, s.user)
 }
 
-// withinShare refuses an author whose items below a prefix of the table contributed exceed the limits of one contributor.
-func (s *shelf) withinShare(prefix []byte) error {
+// withinShare refuses an author whose items under leading fields of the table contributed exceed the limits of one contributor.
+func (s *shelf) withinShare(leading ...string) error {
 	items, bytes := 0, uint64(0)
-	s.tx.Scan(contributed, prefix, nil, func(_, v []byte) bool {
-		n, _ := strconv.ParseUint(string(v), 10, 64)
+	for decimal := range contributed.Range(s.tx, leading...).Limit(maxContributed + 1).Values() {
+		n, _ := strconv.ParseUint(decimal, 10, 64)
 		items, bytes = items+1, bytes+n
-		return items <= maxContributed
-	})
+	}
 	if limit := MaxContributorBytes.Get(s.tx, 0); int64(bytes) > limit || items > maxContributed {
 		return s.refuse(fault.TooLarge, fmt.Sprintf("you have %d items here and may have %d with %d bytes; remove some first", items, maxContributed, limit))
 	}
 	return nil
 }
 
-// Contributions returns the holder, node and ID of each item that a user has published with others.
-func Contributions(r fsm.Reader, author string) (items [][]string) {
-	for _, key := range fsm.Keys(r, contributed, fsm.Prefix(author)) {
-		items = append(items, fsm.SplitKey(key)[1:])
-	}
-	return items
+// Contributions returns the items that a user has published with others.
+func Contributions(r fsm.Reader, author string) []ItemKey {
+	return contributed.Range(r, author).Map(func(key contributedKey, _ string) ItemKey { return ItemKey{key.Holder, key.Node, key.ID} })
 }
 
 // withdraw removes what a user who is deleted published with others: the next one of that name has no part in it.
 func withdraw(tx *fsm.Tx, name string) {
 	for _, it := range Contributions(tx, name) {
-		if s, err := existing(tx, opWithdraw, it[0], it[1]); err == nil {
+		if s, err := existing(tx, opWithdraw, it.Holder, it.Node); err == nil {
 			if s.service {
-				s.forgetAuthor(it[2])
+				s.forgetAuthor(it.ID)
 			} else {
-				s.drop(it[2])
+				s.drop(it.ID)
 			}
 			s.save()
 		}
@@ -205,18 +203,14 @@ func subscribeWith(tx *fsm.Tx, body *pubsubpb.Subscribe) error {
 	unlease(tx, s.user, s.name, who.Bare().String(), sub)
 	sub.Options = configOf(sub.Options).with(given).rows()
 	if end := configOf(sub.Options).Get(Expire); end != "" {
-		tx.Put(leases, leaseKey(end, s.user, s.name, who.Bare().String(), sub), []byte{})
+		leases.Add(tx, leaseKey{end, who.Bare().String(), s.user, s.name, sub.Resource})
 	}
 	return s.list(who, row, known)
 }
 
-func leaseKey(end, owner, node, who string, sub *pubsubpb.Subscription) []byte {
-	return fsm.Key(end, who, owner, node, sub.Resource)
-}
-
 func unlease(tx *fsm.Tx, owner, node, who string, sub *pubsubpb.Subscription) {
 	if end := configOf(sub.Options).Get(Expire); end != "" {
-		tx.Delete(leases, leaseKey(end, owner, node, who, sub))
+		leases.Delete(tx, leaseKey{end, who, owner, node, sub.Resource})
 	}
 }
 
@@ -234,35 +228,27 @@ type Lease struct {
 	End  string  // as its option Expire says
 }
 
-func leaseOf(key []byte) Lease {
-	parts := fsm.SplitKey(key)
-	return Lease{User: jid.MustParse(parts[2]), Node: parts[3], JID: jid.MustParse(parts[1]).WithResource(parts[4]), End: parts[0]}
+func leaseOf(key leaseKey, _ fsm.None) Lease {
+	return Lease{User: jid.MustParse(key.Holder), Node: key.Node, JID: jid.MustParse(key.JID).WithResource(key.Resource), End: key.End}
 }
 
 // Lapsed returns subscriptions whose time is over, the earliest first.
 func Lapsed(r fsm.Reader, now time.Time, most int) (all []Lease) {
-	r.Scan(leases, nil, nil, func(k, _ []byte) bool {
-		l := leaseOf(k)
-		if l.End > now.UTC().Format(time.RFC3339) || len(all) == most {
-			return false
+	for key := range leases.Keys(r) {
+		if key.End > now.UTC().Format(time.RFC3339) || len(all) == most {
+			break
 		}
-		all = append(all, l)
-		return true
-	})
+		all = append(all, leaseOf(key, fsm.None{}))
+	}
 	return all
 }
 
 // Temporary returns the subscriptions that end when somebody goes; of everybody for the zero address.
-func Temporary(r fsm.Reader, who jid.JID) (all []Lease) {
-	prefix := fsm.Prefix(WhilePresent)
-	if !who.IsZero() {
-		prefix = fsm.Prefix(WhilePresent, who.Bare().String())
+func Temporary(r fsm.Reader, who jid.JID) []Lease {
+	if who.IsZero() {
+		return leases.Range(r, WhilePresent).Map(leaseOf)
 	}
-	r.Scan(leases, prefix, nil, func(k, _ []byte) bool {
-		all = append(all, leaseOf(k))
-		return true
-	})
-	return all
+	return leases.Range(r, WhilePresent, who.Bare().String()).Map(leaseOf)
 }
 
 // LapseEntry ends subscriptions; those that were renewed meanwhile stay.

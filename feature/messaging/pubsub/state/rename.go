@@ -1,40 +1,34 @@
 package state
 
 import (
-	"muster/feature/messaging/pubsub/state/pubsubpb"
 	"muster/fsm"
 	"muster/fsm/user"
 )
 
 // renameUser moves a user's PEP nodes, and the user's subscriptions, affiliations and items in other nodes.
 func renameUser(tx *fsm.Tx, from, to string) error {
-	for _, key := range fsm.Keys(tx, People, fsm.Prefix(from)) {
-		p := fsm.SplitKey(key)
-		relist(tx, p[0], p[1], p[2], from, to)
+	for key := range People.Keys(tx, from) {
+		relist(tx, key.Holder, key.Node, key.JID, from, to)
 	}
-	for _, key := range fsm.Keys(tx, guests, fsm.Prefix(from)) {
-		p := fsm.SplitKey(key)
-		relist(tx, p[1], p[2], p[0], from, to)
+	for key := range guests.Keys(tx, from) {
+		relist(tx, key.Holder, key.Node, key.JID, from, to)
 	}
-	tx.Scan(Items, fsm.Prefix(from), nil, func(k, v []byte) bool {
-		p := fsm.SplitKey(k)
-		if author := itemOf(p[2], v).Author; author != "" {
-			tx.Move(contributed, fsm.Key(author, from, p[1], p[2]), fsm.Key(author, to, p[1], p[2]))
+	for key, row := range Items.All(tx, from) {
+		if row.Author != "" {
+			contributed.Move(tx, contributedKey{row.Author, from, key.Node, key.ID}, contributedKey{row.Author, to, key.Node, key.ID})
 		}
-		return true
-	})
-	for _, key := range fsm.Keys(tx, contributed, fsm.Prefix(from)) {
-		var row pubsubpb.ItemRow
-		if item := key[len(from)+1:]; fsm.Load(tx, Items, item, &row) {
+	}
+	for _, item := range Contributions(tx, from) {
+		if row, ok := Items.Get(tx, item); ok {
 			row.Author = to
-			tx.Save(Items, item, &row)
+			Items.Put(tx, item, row)
 		}
 	}
-	for _, key := range fsm.Keys(tx, created, fsm.Prefix(from)) {
-		var row pubsubpb.NodeRow
-		if node := key[len(from)+1:]; fsm.Load(tx, Nodes, node, &row) {
+	for key := range created.Keys(tx, from) {
+		node := NodeKey{key.Service, key.Node}
+		if row, ok := Nodes.Get(tx, node); ok {
 			row.Creator = to
-			tx.Save(Nodes, node, &row)
+			Nodes.Put(tx, node, row)
 		}
 	}
 	return fsm.MoveRows(Nodes, Items, order, accounts, contributed, created, quotas)(tx, from, to)
@@ -42,8 +36,8 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 
 // relist moves what a node lists of a JID, where the node's holder or that JID is renamed.
 func relist(tx *fsm.Tx, holder, node, who, from, to string) {
-	var row pubsubpb.PersonRow
-	if !fsm.Load(tx, People, fsm.Key(holder, node, who), &row) {
+	row, ok := People.Get(tx, personKey{holder, node, who})
+	if !ok {
 		return
 	}
 	unlist(tx, holder, node, who)
@@ -52,11 +46,11 @@ func relist(tx *fsm.Tx, holder, node, who, from, to string) {
 	}
 	holder, who = user.RenameJID(holder, from, to), user.RenameJID(who, from, to)
 	unlist(tx, holder, node, who)
-	tx.Save(People, fsm.Key(holder, node, who), &row)
-	tx.Put(guests, fsm.Key(who, holder, node), nil)
+	People.Put(tx, personKey{holder, node, who}, row)
+	guests.Add(tx, guestKey{who, holder, node})
 	for _, sub := range row.Subscriptions {
 		if end := configOf(sub.Options).Get(Expire); end != "" {
-			tx.Put(leases, leaseKey(end, holder, node, who, sub), nil)
+			leases.Add(tx, leaseKey{end, who, holder, node, sub.Resource})
 		}
 	}
 	if isService(holder) {
@@ -67,8 +61,7 @@ func relist(tx *fsm.Tx, holder, node, who, from, to string) {
 
 // moved reports whether a change of Items is due to a rename of the node's holder or the item's author.
 func moved(r fsm.Reader, c fsm.Change, holder string, it Item) bool {
-	if c.Before != nil {
-		was := itemOf(it.ID, c.Before)
+	if was, ok := Items.Before(c); ok {
 		return was.Number == it.Number && was.Author != it.Author
 	}
 	p, ok := user.PendingRename(r, holder)

@@ -31,7 +31,7 @@ func HasOwnBookmarks(r fsm.Reader, owner jid.JID) (has bool) {
 // AddPrivateItem publishes an item to a user's private node within another module's entry, unless the node has an item
 // with that ID. It displaces nothing: if the item exceeds a limit, it changes nothing and returns false.
 func AddPrivateItem(tx *fsm.Tx, owner, node, id string, xml []byte) bool {
-	if _, have := tx.Get(Items, fsm.Key(owner, node, id)); have {
+	if Items.Has(tx, ItemKey{owner, node, id}) {
 		return true
 	}
 	s, err := open(tx, "pubsub.publish", owner, node)

@@ -2,6 +2,7 @@ package state
 
 import (
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -31,11 +32,13 @@ var (
 )
 
 var (
-	served  = fsm.NewTable[[]byte, []byte]("pubsub.served", fsm.Impersonal).Since(serviceVersion)                              // service, node → number of its rows in People
-	owners  = fsm.NewTable[[]byte, []byte]("pubsub.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(serviceVersion)   // service, node, JID → nothing
-	created = fsm.NewTable[[]byte, []byte]("pubsub.created", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(serviceVersion)   // creator, service, node → nothing
-	quotas  = fsm.NewTable[[]byte, []byte]("pubsub.quotas", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(serviceVersion) // creator → counters; service, node once the creator is deleted
+	served  = fsm.NewTable[NodeKey, string]("pubsub.served", fsm.Impersonal).Since(serviceVersion) // → number of its rows in People, in decimal
+	owners  = fsm.NewTable[personKey, fsm.None]("pubsub.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(serviceVersion)
+	created = fsm.NewTable[createdKey, fsm.None]("pubsub.created", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(serviceVersion)
+	quotas  = fsm.NewTable[string, *pubsubpb.AccountRow]("pubsub.quotas", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(serviceVersion) // by creator; by the stored NodeKey once the creator is deleted
 )
+
+type createdKey struct{ Creator, Service, Node string }
 
 // IsService reports whether the JID that holds a node is a standalone service and not an account.
 func IsService(holder jid.JID) bool { return holder.Local == "" }
@@ -68,40 +71,41 @@ type ServiceNode struct {
 // ServiceNodes calls fn for the nodes that sort after the given one, in order, until it returns false. The zero service
 // selects the nodes of all services.
 func ServiceNodes(r fsm.Reader, service jid.JID, after ServiceNode, fn func(ServiceNode) bool) {
-	var prefix, from []byte
+	nodes := served.Range(r)
 	if !service.IsZero() {
-		prefix = fsm.Prefix(service.String())
+		nodes = served.Range(r, service.String())
 	}
 	if after.Name != "" {
-		from = fsm.Prefix(after.Service.String(), after.Name)
+		nodes = nodes.After(NodeKey{after.Service.String(), after.Name})
 	}
-	r.Scan(served, prefix, from, func(k, v []byte) bool {
-		parts := fsm.SplitKey(k)
-		listed, _ := strconv.Atoi(string(v))
-		return fn(ServiceNode{jid.JID{Domain: parts[0]}, parts[1], listed})
-	})
+
+	for key, decimal := range nodes.All() {
+		listed, _ := strconv.Atoi(decimal)
+		if !fn(ServiceNode{jid.JID{Domain: key.Holder}, key.Node, listed}) {
+			return
+		}
+	}
 }
 
 // ServiceNodesOf returns the service nodes with which a JID has a subscription or an affiliation.
 func ServiceNodesOf(r fsm.Reader, who jid.JID) (all []ServiceNode) {
-	r.Scan(guests, fsm.Prefix(who.Bare().String()), nil, func(k, _ []byte) bool {
-		if parts := fsm.SplitKey(k); isService(parts[1]) {
-			all = append(all, ServiceNode{Service: jid.JID{Domain: parts[1]}, Name: parts[2]})
+	for key := range guests.Keys(r, who.Bare().String()) {
+		if isService(key.Holder) {
+			all = append(all, ServiceNode{Service: jid.JID{Domain: key.Holder}, Name: key.Node})
 		}
-		return true
-	})
+	}
 	return all
 }
 
 // quota returns the row that the node's items count against.
-func (s *shelf) quota() (fsm.AnyTable, []byte) {
+func (s *shelf) quota() (*fsm.Table[string, *pubsubpb.AccountRow], string) {
 	switch {
 	case !s.service:
-		return accounts, []byte(s.user)
+		return accounts, s.user
 	case s.node.Creator != "":
-		return quotas, []byte(s.node.Creator)
+		return quotas, s.node.Creator
 	}
-	return quotas, fsm.Key(s.user, s.name)
+	return quotas, string(Nodes.EncodeKey(NodeKey{s.user, s.name}))
 }
 
 // known refuses a JID of an IM domain that has no account: whoever got that name later would inherit its rights.
@@ -122,22 +126,23 @@ func (s *shelf) createServiceNode(creator string, c Config) error {
 		return err
 	}
 	s.node.Creator = who.String()
-	fsm.Load(s.tx, quotas, []byte(s.node.Creator), &s.account)
+	if quota, ok := quotas.Get(s.tx, s.node.Creator); ok {
+		s.account = quota
+	}
 	if limit := MaxServiceNodes.Get(s.tx, 0); int64(s.account.Nodes) >= limit {
 		return s.refuse(fault.TooLarge, fmt.Sprintf("you have created the maximum of %d nodes; delete one first", limit))
 	}
 	s.account.Nodes++
 	s.node.Options = ServiceDefaults(s.tx).with(c).rows()
-	s.tx.Put(created, fsm.Key(s.node.Creator, s.user, s.name), []byte{})
+	created.Add(s.tx, createdKey{s.node.Creator, s.user, s.name})
 	return s.list(who, &pubsubpb.PersonRow{Affiliation: "owner"}, false)
 }
 
 // countListed changes the number of JIDs that a service node lists, and returns it.
 func countListed(tx *fsm.Tx, service, node string, by int64) int64 {
-	v, _ := tx.Get(served, fsm.Key(service, node))
-	n, _ := strconv.ParseInt(string(v), 10, 64)
+	n, _ := strconv.ParseInt(served.Value(tx, NodeKey{service, node}), 10, 64)
 	if by != 0 {
-		tx.Put(served, fsm.Key(service, node), strconv.AppendInt(nil, n+by, 10))
+		served.Put(tx, NodeKey{service, node}, strconv.FormatInt(n+by, 10))
 	}
 	return n + by
 }
@@ -171,20 +176,15 @@ func (s *shelf) keepsOwner(who jid.JID, row *pubsubpb.PersonRow, affiliation str
 
 // Owners returns the owners of a service node.
 func Owners(r fsm.Reader, service jid.JID, node string) (all []jid.JID) {
-	r.Scan(owners, fsm.Prefix(service.String(), node), nil, func(k, _ []byte) bool {
-		all = append(all, jid.MustParse(fsm.SplitKey(k)[2]))
-		return true
-	})
+	for key := range owners.Keys(r, service.String(), node) {
+		all = append(all, jid.MustParse(key.JID))
+	}
 	return all
 }
 
 // indexOwner keeps the table owners in step with a JID's affiliation, so that finding them does not read every subscriber.
 func indexOwner(tx *fsm.Tx, service, node, who, affiliation string) {
-	if affiliation == "owner" {
-		tx.Put(owners, fsm.Key(service, node, who), []byte{})
-	} else {
-		tx.Delete(owners, fsm.Key(service, node, who))
-	}
+	owners.PutOrDelete(tx, personKey{service, node, who}, fsm.None{}, affiliation == "owner")
 }
 
 // fitsService is fits for a service node, which always drops its oldest items. named: the author is an owner or publisher.
@@ -196,29 +196,25 @@ func (s *shelf) fitsService(author string, named bool) error {
 	if named {
 		return nil
 	}
-	return s.withinShare(fsm.Prefix(author, s.user, s.name))
+	return s.withinShare(author, s.user, s.name)
 }
 
 // forgetAuthor keeps an item of a deleted user without its author, so that a new user of that name has no rights to it.
 func (s *shelf) forgetAuthor(id string) {
-	var row pubsubpb.ItemRow
-	if key := fsm.Key(s.user, s.name, id); fsm.Load(s.tx, Items, key, &row) {
+	key := ItemKey{s.user, s.name, id}
+	if row, ok := Items.Get(s.tx, key); ok {
 		s.disown(id, row.Author, row.Xml)
 		row.Author = ""
-		s.tx.Save(Items, key, &row)
+		Items.Put(s.tx, key, row)
 	}
 }
 
 // releaseNodes handles the service nodes that a deleted user created, after the user was removed from all lists. A node
 // that lists nobody else is deleted. Any other stays for its subscribers and affiliates, with a quota of its own.
 func releaseNodes(tx *fsm.Tx, creator string) error {
-	var nodes [][]string
-	tx.Scan(created, fsm.Prefix(creator), nil, func(k, _ []byte) bool {
-		nodes = append(nodes, fsm.SplitKey(k))
-		return true
-	})
+	nodes := slices.Collect(created.Keys(tx, creator))
 	for _, n := range nodes {
-		s, err := existing(tx, "pubsub.release", n[1], n[2])
+		s, err := existing(tx, "pubsub.release", n.Service, n.Node)
 		if err != nil {
 			return err
 		}
@@ -227,7 +223,7 @@ func releaseNodes(tx *fsm.Tx, creator string) error {
 			s.destroy()
 			continue
 		}
-		tx.Delete(created, fsm.Key(n...))
+		created.Delete(tx, n)
 		s.node.Creator = ""
 		s.account.Nodes, s.account.Bytes, s.account.Contributed = 1, 0, 0
 		Newest(tx, jid.MustParse(s.user), s.name, 0, func(it Item) bool {
@@ -240,26 +236,27 @@ func releaseNodes(tx *fsm.Tx, creator string) error {
 		s.save()
 	}
 	if len(nodes) > 0 {
-		tx.Delete(quotas, []byte(creator))
+		quotas.Delete(tx, creator)
 	}
 	return nil
 }
 
 // DecodeArrival returns the JID that a change of People has added to the list of a service node.
 func DecodeArrival(c fsm.Change) (node ServiceNode, who jid.JID, ok bool) {
-	parts := fsm.SplitKey(c.Key)
-	if c.Before != nil || c.After == nil || !isService(parts[0]) {
+	key := People.KeyOf(c)
+	if c.Before != nil || c.After == nil || !isService(key.Holder) {
 		return node, who, false
 	}
-	return ServiceNode{Service: jid.JID{Domain: parts[0]}, Name: parts[1]}, jid.MustParse(parts[2]), true
+	return ServiceNode{Service: jid.JID{Domain: key.Holder}, Name: key.Node}, jid.MustParse(key.JID), true
 }
 
 // DecodeDeparture returns what a node listed of a JID whose row a change of People has deleted. The Service of a PEP
 // node is its account.
 func DecodeDeparture(c fsm.Change) (node ServiceNode, p Person, ok bool) {
-	parts := fsm.SplitKey(c.Key)
-	if c.Before == nil || c.After != nil {
+	key := People.KeyOf(c)
+	row, existed := People.Before(c)
+	if !existed || c.After != nil {
 		return node, p, false
 	}
-	return ServiceNode{Service: jid.MustParse(parts[0]), Name: parts[1]}, personOf(parts[2], c.Before), true
+	return ServiceNode{Service: jid.MustParse(key.Holder), Name: key.Node}, personOf(key.JID, row), true
 }

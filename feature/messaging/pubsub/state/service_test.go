@@ -71,10 +71,9 @@ func TestServiceLeavesNoRows(t *testing.T) {
 	r.Must(state.DeleteEntry(service, "shared"))
 	for _, m := range []fsm.Module{state.Module(), state.LaterModule()} {
 		for _, table := range m.Tables {
-			r.M.Scan(table, nil, nil, func(k, _ []byte) bool {
-				t.Errorf("%s still has %q", table.Name(), k)
-				return true
-			})
+			for key := range table.Bytes().Keys(r.M) {
+				t.Errorf("%s still has %q", table.Name(), key)
+			}
 		}
 	}
 }

@@ -45,20 +45,38 @@ const (
 
 // Tables of this module.
 var (
-	Nodes     = fsm.NewTable[[]byte, []byte]("pubsub.nodes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))     // user, node → configuration
-	Items     = fsm.NewTable[[]byte, []byte]("pubsub.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))     // user, node, item → payload
-	order     = fsm.NewTable[[]byte, []byte]("pubsub.order", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))     // user, node, number → item
-	Retracted = fsm.NewTable[[]byte, []byte]("pubsub.retracted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user, node, log index, item → nothing: others are to be told; no item: all of them
-	People    = fsm.NewTable[[]byte, []byte]("pubsub.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))    // user, node, address → affiliation and subscriptions
-	guests    = fsm.NewTable[[]byte, []byte]("pubsub.guests", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))       // address, user, node → nothing
-	accounts  = fsm.NewTable[[]byte, []byte]("pubsub.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))  // user → counters
+	Nodes     = fsm.NewTable[NodeKey, *pubsubpb.NodeRow]("pubsub.nodes", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
+	Items     = fsm.NewTable[ItemKey, *pubsubpb.ItemRow]("pubsub.items", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
+	order     = fsm.NewTable[orderKey, string]("pubsub.order", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))           // → item ID
+	Retracted = fsm.NewTable[retractedKey, fsm.None]("pubsub.retracted", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // others are to be told
+	People    = fsm.NewTable[personKey, *pubsubpb.PersonRow]("pubsub.people", fsm.ByKey(1, fsm.WithAccount, fsm.Exported))
+	guests    = fsm.NewTable[guestKey, fsm.None]("pubsub.guests", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))
+	accounts  = fsm.NewTable[string, *pubsubpb.AccountRow]("pubsub.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // by user
 )
 
 // Tables that came with cluster version 4.
 var (
-	contributed = fsm.NewTable[[]byte, []byte]("pubsub.contributed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // author, user, node, item → bytes: items of others than the user
-	leases      = fsm.NewTable[[]byte, []byte]("pubsub.leases", fsm.Naming(fsm.WithAccount, fsm.Internal))        // end, address, user, node, resource → nothing: subscriptions that end by themselves
+	contributed = fsm.NewTable[contributedKey, string]("pubsub.contributed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // items of others than the user → bytes, in decimal
+	leases      = fsm.NewTable[leaseKey, fsm.None]("pubsub.leases", fsm.Naming(fsm.WithAccount, fsm.Internal))            // subscriptions that end by themselves
 )
+
+// NodeKey names a node. Holder is the bare JID of a user, or the domain of a standalone service.
+type NodeKey struct{ Holder, Node string }
+
+// ItemKey names an item of a node.
+type ItemKey struct{ Holder, Node, ID string }
+
+type (
+	orderKey       struct{ Holder, Node, Number string }    // Number is sortable
+	retractedKey   struct{ Holder, Node, Index, ID string } // Index, of the log, is sortable; no ID: all items
+	personKey      struct{ Holder, Node, JID string }
+	guestKey       struct{ JID, Holder, Node string }
+	contributedKey struct{ Author, Holder, Node, ID string }
+	leaseKey       struct{ End, JID, Holder, Node, Resource string }
+)
+
+// sortable returns a number as keys store it.
+func sortable(n uint64) string { return fmt.Sprintf("%016x", n) }
 
 // Module returns the module of publish-subscribe.
 func Module() fsm.Module {
@@ -180,9 +198,8 @@ func SubscribeEntry(u jid.JID, node string, who jid.JID, subscription string) *l
 
 // GetNode returns a user's node.
 func GetNode(r fsm.Reader, u jid.JID, node string) (Node, bool) {
-	var row pubsubpb.NodeRow
-	ok := fsm.Load(r, Nodes, fsm.Key(u.Bare().String(), node), &row)
-	return nodeOf(u, node, &row), ok
+	row, ok := Nodes.Get(r, NodeKey{u.Bare().String(), node})
+	return nodeOf(u, node, row), ok
 }
 
 func nodeOf(holder jid.JID, name string, row *pubsubpb.NodeRow) Node {
@@ -195,24 +212,22 @@ func nodeOf(holder jid.JID, name string, row *pubsubpb.NodeRow) Node {
 
 // List returns a user's nodes in order of name.
 func List(r fsm.Reader, u jid.JID) (all []Node) {
-	for k, row := range fsm.Rows[pubsubpb.NodeRow](r, Nodes, fsm.Prefix(u.Bare().String())) {
-		all = append(all, nodeOf(u, fsm.SplitKey(k)[1], row))
+	for key, row := range Nodes.All(r, u.Bare().String()) {
+		all = append(all, nodeOf(u, key.Node, row))
 	}
 	return all
 }
 
 // GetItem returns an item of a node.
 func GetItem(r fsm.Reader, u jid.JID, node, id string) (Item, bool) {
-	b, ok := r.Get(Items, fsm.Key(u.Bare().String(), node, id))
+	row, ok := Items.Get(r, ItemKey{u.Bare().String(), node, id})
 	if !ok {
 		return Item{}, false
 	}
-	return itemOf(id, b), true
+	return itemOf(id, row), true
 }
 
-func itemOf(id string, b []byte) Item {
-	var row pubsubpb.ItemRow
-	fsm.Decode(Items, b, &row)
+func itemOf(id string, row *pubsubpb.ItemRow) Item {
 	return Item{ID: id, XML: row.Xml, Number: row.Number, Time: time.Unix(0, row.Time).UTC(), Author: row.Author}
 }
 
@@ -220,22 +235,25 @@ func itemOf(id string, b []byte) Item {
 // before is the number of an item whose elders are wanted; 0: all.
 func Newest(r fsm.Reader, u jid.JID, node string, before uint64, fn func(Item) bool) {
 	name := u.Bare().String()
-	var from []byte
+	elders := order.Range(r, name, node).Backward()
 	if before > 0 {
-		from = orderKey(name, node, before)
+		elders = elders.Before(orderKey{name, node, sortable(before)})
 	}
-	r.ScanBack(order, fsm.Prefix(name, node), from, func(_, id []byte) bool {
-		it, ok := GetItem(r, u, node, string(id))
-		return !ok || fn(it)
-	})
+	for id := range elders.Values() {
+		if it, ok := GetItem(r, u, node, id); ok && !fn(it) {
+			return
+		}
+	}
 }
 
 // Numbers calls fn with the numbers of a node's items, the latest first, until it returns false.
 func Numbers(r fsm.Reader, u jid.JID, node string, fn func(number uint64) bool) {
-	r.ScanBack(order, fsm.Prefix(u.Bare().String(), node), nil, func(k, _ []byte) bool {
-		number, _ := strconv.ParseUint(fsm.SplitKey(k)[2], 16, 64)
-		return fn(number)
-	})
+	for key := range order.Range(r, u.Bare().String(), node).Backward().Keys() {
+		number, _ := strconv.ParseUint(key.Number, 16, 64)
+		if !fn(number) {
+			return
+		}
+	}
 }
 
 // Last returns the latest item of a node.
@@ -266,9 +284,7 @@ func (s Subscription) String() string {
 	return "subscribed"
 }
 
-func personOf(who string, b []byte) Person {
-	var row pubsubpb.PersonRow
-	fsm.Decode(People, b, &row)
+func personOf(who string, row *pubsubpb.PersonRow) Person {
 	p := Person{JID: jid.MustParse(who), Affiliation: row.Affiliation}
 	if p.Affiliation == "" {
 		p.Affiliation = "none"
@@ -282,8 +298,7 @@ func personOf(who string, b []byte) Person {
 // GetPerson returns what a node lists of a person; affiliation none if that is nothing.
 func GetPerson(r fsm.Reader, u jid.JID, node string, who jid.JID) Person {
 	name := who.Bare().String()
-	b, _ := r.Get(People, fsm.Key(u.Bare().String(), node, name))
-	return personOf(name, b)
+	return personOf(name, People.Value(r, personKey{u.Bare().String(), node, name}))
 }
 
 // Listed returns the people whom a node lists, in order of address.
@@ -297,15 +312,31 @@ func Listed(r fsm.Reader, u jid.JID, node string) (all []Person) {
 
 // ScanListed calls fn for the JIDs that a node lists after the given one, in order, until it returns false.
 func ScanListed(r fsm.Reader, u jid.JID, node, after string, fn func(Person) bool) {
-	r.Scan(People, fsm.Prefix(u.Bare().String(), node), fsm.Prefix(u.Bare().String(), node, after), func(k, v []byte) bool {
-		return fn(personOf(fsm.SplitKey(k)[2], v))
-	})
+	holder := u.Bare().String()
+	for key, row := range People.Range(r, holder, node).After(personKey{holder, node, after}).All() {
+		if !fn(personOf(key.JID, row)) {
+			return
+		}
+	}
 }
 
 // DecodeKey tells whose item in which node changed.
 func DecodeKey(c fsm.Change) (owner jid.JID, node, item string) {
-	parts := fsm.SplitKey(c.Key)
-	return jid.MustParse(parts[0]), parts[1], parts[2]
+	key := Items.KeyOf(c)
+	return jid.MustParse(key.Holder), key.Node, key.ID
+}
+
+// ChangedNode returns the node of a change of Items, Retracted or Nodes.
+func ChangedNode(c fsm.Change) NodeKey {
+	switch c.Table {
+	case Items:
+		key := Items.KeyOf(c)
+		return NodeKey{key.Holder, key.Node}
+	case Retracted:
+		key := Retracted.KeyOf(c)
+		return NodeKey{key.Holder, key.Node}
+	}
+	return Nodes.KeyOf(c)
 }
 
 // Event is a change of a node that others are to be told of.
@@ -333,26 +364,28 @@ const (
 // DecodeChange says what a change of Items, Retracted or Nodes means to others;
 // ok is false if it means nothing to them. r has the state after the change.
 func DecodeChange(r fsm.Reader, c fsm.Change) (e Event, ok bool) {
-	parts := fsm.SplitKey(c.Key)
-	e = Event{User: jid.MustParse(parts[0]), Index: c.Index}
+	key := ChangedNode(c)
+	e = Event{User: jid.MustParse(key.Holder), Index: c.Index}
 	switch c.Table {
 	case Nodes:
-		return e, e.nodeChanged(parts[1], c)
+		return e, e.nodeChanged(key.Node, c)
 	case Items:
-		if e.Node, ok = GetNode(r, e.User, parts[1]); !ok || c.After == nil {
+		if e.Node, ok = GetNode(r, e.User, key.Node); !ok || c.After == nil {
 			return e, false // it was retracted, of which Retracted tells, or others came after it
 		}
-		e.Item = itemOf(parts[2], c.After)
-		if moved(r, c, parts[0], e.Item) {
+		row, _ := Items.After(c)
+		e.Item = itemOf(Items.KeyOf(c).ID, row)
+		if moved(r, c, key.Holder, e.Item) {
 			return e, false
 		}
 		authorRemoved := e.Node.Service && e.Item.Author == "" // a user was deleted; nothing was published
 		return e, !authorRemoved
 	case Retracted:
-		if e.Node, ok = GetNode(r, e.User, parts[1]); !ok || c.After == nil {
+		if e.Node, ok = GetNode(r, e.User, key.Node); !ok || c.After == nil {
 			return e, false
 		}
-		if e.What, e.Gone = IsRetracted, parts[3]; e.Gone == "" {
+		e.What, e.Gone = IsRetracted, Retracted.KeyOf(c).ID
+		if e.Gone == "" {
 			e.What = IsPurged
 		}
 		return e, true
@@ -361,22 +394,17 @@ func DecodeChange(r fsm.Reader, c fsm.Change) (e Event, ok bool) {
 }
 
 func (e *Event) nodeChanged(name string, c fsm.Change) bool {
-	if c.Before == nil {
+	before, existed := Nodes.Before(c)
+	if !existed {
 		return false
 	}
-	var before, after pubsubpb.NodeRow
-	fsm.Decode(Nodes, c.Before, &before)
-	e.Node, e.What = nodeOf(e.User, name, &before), IsDeleted
+	e.Node, e.What = nodeOf(e.User, name, before), IsDeleted
 	if c.After == nil {
 		return e.Node.Config.Is(NotifyDelete)
 	}
-	fsm.Decode(Nodes, c.After, &after)
-	now := nodeOf(e.User, name, &after)
+	after, _ := Nodes.After(c)
+	now := nodeOf(e.User, name, after)
 	changed := now.Config.unmet(e.Node.Config) != "" || e.Node.Config.unmet(now.Config) != ""
 	e.Node, e.What = now, IsConfigured
 	return changed && now.Config.Is(NotifyConfig)
-}
-
-func orderKey(user, node string, number uint64) []byte {
-	return fsm.Key(user, node, fmt.Sprintf("%016x", number))
 }
