@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -38,8 +39,8 @@ func (f *Feature) divert(domain string, batch []carriage) []carriage {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
 	host := ""
-	f.peers.CallAll(ctx, methodConnected, []byte(domain), func(peerID string, answer []byte) bool {
-		if len(answer) > 0 && slices.Contains(f.peers.ComponentHosts(domain), peerID) {
+	methodConnected.CallAll(ctx, f.peers, domain, func(peerID string, connected rpc.Flag) bool {
+		if bool(connected) && slices.Contains(f.peers.ComponentHosts(domain), peerID) {
 			host = peerID
 		}
 		return host == ""
@@ -55,21 +56,19 @@ func (f *Feature) divert(domain string, batch []carriage) []carriage {
 	return rest
 }
 
-func (f *Feature) serveConnected(_ context.Context, _ string, domain []byte) ([]byte, error) {
-	if _, ok := f.latestConnections()[string(domain)]; !ok {
-		return nil, nil
-	}
-	return []byte{1}, nil
+func (f *Feature) serveConnected(_ context.Context, _, domain string) (rpc.Flag, error) {
+	_, connected := f.latestConnections()[domain]
+	return rpc.Flag(connected), nil
 }
 
 // announce ends the peers' backoff for a component that has connected. A peer that misses it retries later.
 func (f *Feature) announce(domain string) {
 	ctx, cancel := context.WithTimeout(context.Background(), askTime)
 	defer cancel()
-	f.peers.CallAll(ctx, methodBack, []byte(domain), func(string, []byte) bool { return true })
+	methodBack.CallAll(ctx, f.peers, domain, func(string, rpc.None) bool { return true })
 }
 
-func (f *Feature) serveBack(_ context.Context, _ string, domain []byte) ([]byte, error) {
-	f.Seen(string(domain))
-	return nil, nil
+func (f *Feature) serveBack(_ context.Context, _, domain string) (rpc.None, error) {
+	f.Seen(domain)
+	return rpc.None{}, nil
 }

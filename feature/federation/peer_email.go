@@ -61,8 +61,8 @@ func (f *Feature) PeerUser(ctx context.Context, address jid.JID) (jid.JID, error
 
 func (f *Feature) findMail(ctx context.Context, mail string) (found peerMail) {
 	var users []jid.JID
-	complete := f.lookUp(ctx, f.peerMails.slots, methodEmail, []byte(mail), func(peerID string, answer []byte) bool {
-		if who, err := jid.Parse(string(answer)); err == nil && f.peers.Owns(peerID, who) {
+	complete := f.lookUp(ctx, f.peerMails.slots, methodEmail, mail, func(peerID, answer string) bool {
+		if who, err := jid.Parse(answer); err == nil && f.peers.Owns(peerID, who) {
 			users = append(users, who.Bare())
 		}
 		return true
@@ -70,19 +70,19 @@ func (f *Feature) findMail(ctx context.Context, mail string) (found peerMail) {
 	if len(users) == 1 {
 		found.user = users[0]
 	} else if !complete {
-		found.err = fault.New(fault.Unavailable, methodEmail, mail, "the recipient cannot be looked up at the moment; try again later")
+		found.err = fault.New(fault.Unavailable, string(methodEmail), mail, "the recipient cannot be looked up at the moment; try again later")
 	}
 	found.expires = time.Now().Add(peerMailTTL)
 	return found
 }
 
-func (f *Feature) serveEmail(_ context.Context, _ string, req []byte) ([]byte, error) {
-	if mail, err := jid.Parse(string(req)); err == nil && f.mailed(mail.Domain) {
+func (f *Feature) serveEmail(_ context.Context, _, address string) (string, error) {
+	if mail, err := jid.Parse(address); err == nil && f.mailed(mail.Domain) {
 		if who, ok := f.inward(mail.Bare()); ok && f.r.IsUser(who) {
-			return who.Append(nil), nil
+			return who.String(), nil
 		}
 	}
-	return nil, nil
+	return "", nil
 }
 
 // address returns the email address by which a peer's user was last looked up, or else the JID.

@@ -2,9 +2,9 @@ package federation
 
 import (
 	"context"
-	"encoding/json"
 
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -14,19 +14,18 @@ import (
 
 // Peers is the link to the peer clusters. Its methods are documented in feature/peering/relay.
 type Peers interface {
-	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
-	CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) (more bool)) (complete bool)
+	rpc.PeerLink
 	Owns(peerID string, j jid.JID) bool
 	ComponentHosts(domain string) (peerIDs []string)
 	SendVia(peerID string, p *stanza.Packet, id router.Transfer, done func(error))
 }
 
-// Calls to peer clusters. An empty answer means no.
+// Calls to peer clusters.
 const (
-	methodVerify    = "s2s.verify"           // did you issue this dialback key
-	methodEmail     = "federation.email"     // which of your users has this email address
-	methodConnected = "components.connected" // is this component connected to you
-	methodBack      = "components.back"      // this component has connected to the caller
+	methodVerify    rpc.Peer[verifyRequest, rpc.Flag] = "s2s.verify"           // did you issue this dialback key
+	methodEmail     rpc.Peer[string, string]          = "federation.email"     // which of your users has this email address, if any
+	methodConnected rpc.Peer[string, rpc.Flag]        = "components.connected" // is this component connected to you
+	methodBack      rpc.Peer[string, rpc.None]        = "components.back"      // this component has connected to the caller
 )
 
 // maxPeerLookups bounds a node's concurrent calls of one kind that remote servers cause, so that other peer calls find room.
@@ -36,20 +35,20 @@ const maxPeerLookups = 8
 func (f *Feature) UsePeers(p Peers) {
 	f.peers = p
 	f.dialback.slots, f.peerMails.slots = make(chan struct{}, maxPeerLookups), make(chan struct{}, maxPeerLookups)
-	p.Handle(methodVerify, f.serveVerify)
-	p.Handle(methodEmail, f.serveEmail)
-	p.Handle(methodConnected, f.serveConnected)
-	p.Handle(methodBack, f.serveBack)
+	methodVerify.Handle(p, f.serveVerify)
+	methodEmail.Handle(p, f.serveEmail)
+	methodConnected.Handle(p, f.serveConnected)
+	methodBack.Handle(p, f.serveBack)
 }
 
-// lookUp is Peers.CallAll within a concurrency limit and a timeout.
-func (f *Feature) lookUp(ctx context.Context, slots chan struct{}, method string, req []byte, take func(peerID string, answer []byte) (more bool)) (complete bool) {
+// lookUp is rpc.Peer.CallAll within a concurrency limit and a timeout.
+func (f *Feature) lookUp[Q, A any](ctx context.Context, slots chan struct{}, method rpc.Peer[Q, A], req Q, take func(peerID string, answer A) (more bool)) (complete bool) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	select {
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
-		return f.peers.CallAll(ctx, method, req, take)
+		return method.CallAll(ctx, f.peers, req, take)
 	case <-ctx.Done():
 		return false
 	}
@@ -83,9 +82,8 @@ func (f *Feature) PeerIssued(ctx context.Context, receiving, originating, stream
 	if !f.verifiable(in) {
 		return false
 	}
-	req, _ := json.Marshal(in) // strings
-	f.lookUp(ctx, f.dialback.slots, methodVerify, req, func(_ string, answer []byte) bool {
-		valid = len(answer) > 0
+	f.lookUp(ctx, f.dialback.slots, methodVerify, in, func(_ string, issued rpc.Flag) bool {
+		valid = bool(issued)
 		return !valid
 	})
 	return valid
@@ -96,10 +94,7 @@ func (f *Feature) verifiable(in verifyRequest) bool {
 	return f.Talks(in.Receiving) && (f.r.IsLocalDomain(in.Originating) || f.mailed(in.Originating))
 }
 
-func (f *Feature) serveVerify(_ context.Context, _ string, req []byte) ([]byte, error) {
-	var in verifyRequest
-	if json.Unmarshal(req, &in) != nil || f.dialback.issued == nil || !f.verifiable(in) || !f.dialback.issued(in.Receiving, in.Originating, in.StreamID, in.Key) {
-		return nil, nil
-	}
-	return []byte{1}, nil
+func (f *Feature) serveVerify(_ context.Context, _ string, in verifyRequest) (rpc.Flag, error) {
+	issued := f.dialback.issued != nil && f.verifiable(in) && f.dialback.issued(in.Receiving, in.Originating, in.StreamID, in.Key)
+	return rpc.Flag(issued), nil
 }

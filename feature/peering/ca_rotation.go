@@ -14,14 +14,17 @@ import (
 	"muster/internal/network/peerlink"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/jobs"
 )
 
-const (
-	secretCA    = "peering.ca"
-	methodPinCA = "ca.pin" // request: the caller's description; succeeds when the peer has stored it
-)
+const secretCA = "peering.ca"
+
+// methodPinCA takes the caller's description, and succeeds when the peer has stored it.
+const methodPinCA rpc.Peer[description, rpc.None] = "ca.pin"
+
+type description = protobuf[*peeringpb.Cluster]
 
 var (
 	textCARotated = phrase.New("peer.ca-rotated", "The peering CA was replaced. Create a new backup: a cluster that is restored to an earlier moment must be paired again.")
@@ -147,12 +150,12 @@ func (f *Feature) rotateCA(ctx context.Context, _ *struct{}) (*Rotated, error) {
 	}
 	ctx, cancel := context.WithTimeout(ctx, connectTimeout)
 	defer cancel()
-	peers, self := f.Peers(), fsm.Encode(f.describe())
+	peers, self := f.Peers(), description{f.describe()}
 	out := &Rotated{Text: textCARotated.Text(), Peers: make([]PinnedCA, len(peers))}
 	var calls sync.WaitGroup
 	for i, p := range peers {
 		calls.Go(func() {
-			_, err := f.Call(ctx, p.ID, methodPinCA, self)
+			_, err := methodPinCA.Call(ctx, f, p.ID, self)
 			out.Peers[i] = PinnedCA{Peer: p.Name, Confirmed: err == nil}
 			if err != nil {
 				out.Peers[i].Problem = textCAPending.Text(fault.Public(err))
@@ -163,10 +166,6 @@ func (f *Feature) rotateCA(ctx context.Context, _ *struct{}) (*Rotated, error) {
 	return out, nil
 }
 
-func (f *Feature) servePinCA(ctx context.Context, from Peer, body []byte) ([]byte, error) {
-	var c peeringpb.Cluster
-	if err := decode(body, &c); err != nil {
-		return nil, err
-	}
-	return nil, f.learn(ctx, from.ID, &c)
+func (f *Feature) servePinCA(ctx context.Context, from Peer, d description) (rpc.None, error) {
+	return rpc.None{}, f.learn(ctx, from.ID, d.message)
 }

@@ -14,10 +14,17 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/rpc"
+)
+
+const methodPull rpc.Peer[pullRequest, pullReply] = "directory.pull"
+
+type (
+	pullRequest = protobuf[*peeringpb.PullRequest]
+	pullReply   = protobuf[*peeringpb.PullReply]
 )
 
 const (
-	methodPull  = "directory.pull"
 	pullWait    = 30 * time.Second       // for a change, before a pull is answered with none
 	pullUsers   = 5000                   // a reply ends with the bucket that reaches this many
 	confirmPoll = 100 * time.Millisecond // between checks of whether the peer has confirmed all deletions
@@ -140,37 +147,34 @@ func fingerprint(c *peeringpb.Cluster) []byte {
 }
 
 // servePull answers a peer's sync agent. It holds the request until something differs, so changes arrive at once.
-func (f *Feature) servePull(ctx context.Context, from Peer, body []byte) ([]byte, error) {
-	var req peeringpb.PullRequest
-	if err := decode(body, &req); err != nil {
-		return nil, err
-	}
+func (f *Feature) servePull(ctx context.Context, from Peer, in pullRequest) (pullReply, error) {
+	req := in.message
 	if len(req.Digests) != state.Buckets || len(req.IdentityDigests) != 0 && len(req.IdentityDigests) != state.Buckets {
-		return nil, fault.New(fault.BadRequest, "peer.pull", from.Name, "the peer's directory sync request is malformed: it has the wrong number of digests, so it was rejected; check that both clusters run compatible releases")
+		return pullReply{}, fault.New(fault.BadRequest, "peer.pull", from.Name, "the peer's directory sync request is malformed: it has the wrong number of digests, so it was rejected; check that both clusters run compatible releases")
 	}
 	if err := f.barrier(ctx); err != nil {
-		return nil, err
+		return pullReply{}, err
 	}
 	if req.Cluster != nil { // a probe sends none
 		if err := f.learn(ctx, from.ID, req.Cluster); err != nil {
-			return nil, err
+			return pullReply{}, err
 		}
 	}
 	for deadline := time.Now().Add(pullWait); ; {
-		reply, changed := f.differences(from.ID, &req)
+		reply, changed := f.differences(from.ID, req)
 		if len(reply.Buckets) > 0 && state.DeletionsUnconfirmed(f.router.State(), from.ID) {
 			if !time.Now().Before(deadline) || !sleep(ctx, confirmPoll, nil) {
-				return nil, fault.New(fault.Unavailable, "peer.pull", from.Name, "the cluster "+f.Self().Name+" has not finished notifying its peers of deleted users; check muster status peer there")
+				return pullReply{}, fault.New(fault.Unavailable, "peer.pull", from.Name, "the cluster "+f.Self().Name+" has not finished notifying its peers of deleted users; check muster status peer there")
 			}
 			continue
 		}
 		reply.Cluster = f.describe() // after the users, so that it has their domains
 		staleCursor := len(req.IdentityDigests) > 0 && !reply.Identified
 		if !req.Wait || staleCursor || len(reply.Buckets) > 0 || !bytes.Equal(req.Known, fingerprint(reply.Cluster)) || !time.Now().Before(deadline) {
-			return fsm.Encode(reply), nil
+			return pullReply{reply}, nil
 		}
 		if !sleep(ctx, time.Until(deadline), changed) {
-			return nil, errNotReady
+			return pullReply{}, errNotReady
 		}
 	}
 }

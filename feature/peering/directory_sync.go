@@ -96,23 +96,20 @@ func (f *Feature) pull(ctx context.Context, id string, digests []uint64, wait bo
 	r := f.router.State()
 	req := &peeringpb.PullRequest{Cluster: f.describe(), Digests: digests, Known: fingerprint(state.Peer(r, id)), Wait: wait}
 	req.IdentityDigests, req.RenameCursor = state.IdentityDigests(r, id), user.RenameCursor(r, id)
-	body, err := f.Call(ctx, id, methodPull, fsm.Encode(req))
+	pulled, err := methodPull.Call(ctx, f, id, pullRequest{req})
 	if err != nil {
 		return false, 0, err
 	}
-	var reply peeringpb.PullReply
-	if err := decode(body, &reply); err != nil {
-		return false, 0, err
-	}
+	reply := pulled.message
 	if err := f.learn(ctx, id, reply.Cluster); err != nil {
 		return false, 0, err
 	}
-	add, remove, invalid := diff(r, id, &reply, digests)
+	add, remove, invalid := diff(r, id, reply, digests)
 	if listed := len(remove); !reply.Identified { // renames are outstanding, and must take the users' rights along first
 		remove = slices.DeleteFunc(remove, func(name string) bool { return state.PassesToDuplicate(r, id, name) })
 		reply.More = reply.More || len(remove) < listed
 	}
-	if err := f.store(ctx, id, add, remove, details(&reply, req.RenameCursor)); err != nil {
+	if err := f.store(ctx, id, add, remove, details(reply, req.RenameCursor)); err != nil {
 		return false, 0, err
 	}
 	if changes = len(add) + len(remove); invalid > 0 && (!reply.More || changes == 0) {

@@ -115,9 +115,9 @@ var (
 func New() *Feature {
 	f := &Feature{calls: map[string]func(context.Context, Peer, []byte) ([]byte, error){}, streams: map[string]func(Peer, net.Conn){}}
 	f.view.Store(&view{})
-	f.Handle(methodPull, f.servePull)
-	f.Handle(methodVersion, f.serveVersion)
-	f.Handle(methodPinCA, f.servePinCA)
+	methodPull.Handle(f, f.servePull)
+	methodVersion.Handle(f, f.serveVersion)
+	methodPinCA.Handle(f, f.servePinCA)
 	return f
 }
 
@@ -275,7 +275,7 @@ func (f *Feature) Reachable(peerID string) bool {
 	return l != nil && l.up.Load()
 }
 
-// Handle registers the handler of a call. Its context ends when the peer is removed or the node stops.
+// Handle implements rpc.PeerServer.
 func (f *Feature) Handle(method string, h func(ctx context.Context, from Peer, req []byte) ([]byte, error)) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

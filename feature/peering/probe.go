@@ -94,7 +94,7 @@ func (l *link) probe(ctx context.Context, n Node) Probe {
 
 func (l *link) compare(c *conn, n Node) (string, error) {
 	req := &peeringpb.PullRequest{Digests: state.Digests(l.f.router.State(), l.peer.Load().ID)}
-	body, failure, err := exchange(c, methodPull, fsm.Encode(req))
+	body, failure, err := exchange(c, string(methodPull), fsm.Encode(req))
 	if err != nil {
 		failure = lost(n.Address, err)
 	}

@@ -4,6 +4,9 @@ import (
 	"context"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
+	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/network/peerlink"
 )
@@ -16,8 +19,17 @@ const (
 	maxMethod   = 255             // bytes
 )
 
-// Call runs a method on any reachable node of a peer. The handler's fault code and public text are preserved.
-// It is not retried: after Unavailable or Timeout the handler may or may not have run.
+// protobuf is a request or response in that encoding.
+type protobuf[M proto.Message] struct{ message M }
+
+func (p *protobuf[M]) EncodeRPC() []byte { return fsm.Encode(p.message) }
+
+func (p *protobuf[M]) DecodeRPC(body []byte) error {
+	p.message = p.message.ProtoReflect().New().Interface().(M)
+	return decode(body, p.message)
+}
+
+// Call implements rpc.PeerCaller, with any reachable node of the peer. The handler's fault code and public text are preserved.
 func (f *Feature) Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error) {
 	l := f.view.Load().links[peerID]
 	switch {

@@ -8,14 +8,15 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/phrase"
+	"muster/internal/rpc"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
 )
 
 const (
-	methodVersion = "cluster.version"
-	versionEvery  = time.Minute
+	methodVersion rpc.Peer[rpc.None, string] = "cluster.version" // in decimal
+	versionEvery                             = time.Minute
 )
 
 var (
@@ -26,9 +27,9 @@ var (
 	textPeerOutdated = phrase.New("alarm.peer-outdated", "peer %s runs a release older than 2.0, so ethical walls and user moves between the clusters can fail; upgrade the peer")
 )
 
-func (f *Feature) serveVersion(context.Context, Peer, []byte) ([]byte, error) {
+func (f *Feature) serveVersion(context.Context, Peer, rpc.None) (string, error) {
 	info, _ := cluster.Get(f.router.State())
-	return strconv.AppendUint(nil, uint64(info.Version), 10), nil
+	return strconv.FormatUint(uint64(info.Version), 10), nil
 }
 
 // versionJob asks each peer for its cluster version, which only releases from 2.0 on report. An unreachable peer has its own alarm.
@@ -41,7 +42,7 @@ func (f *Feature) versionJob() router.Job {
 }
 
 func (f *Feature) askVersion(ctx context.Context, peerID string) error {
-	_, err := f.Call(ctx, peerID, methodVersion, nil)
+	_, err := methodVersion.Call(ctx, f, peerID, rpc.None{})
 	switch {
 	case err == nil:
 		f.outdated.Delete(peerID)

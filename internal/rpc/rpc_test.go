@@ -47,6 +47,8 @@ func TestBodies(t *testing.T) {
 	expectBody(t, quoted("a"), `"a"`)
 	expectBody(t, []byte{0, 1}, "\x00\x01")
 	expectBody(t, true, "true")
+	expectBody(t, Flag(true), "\x01")
+	expectBody(t, Flag(false), "")
 	expectBody(t, status{3}, `{"load":3}`)
 	expectBody(t, &status{3}, `{"load":3}`)
 	expectBody(t, (*status)(nil), "")

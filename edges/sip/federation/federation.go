@@ -74,8 +74,8 @@ type Feature interface {
 	Inward(d *sipdomain.Domain, address jid.JID) (jid.JID, bool)
 	ReceiveSIP(ctx context.Context, p *stanza.Packet) error
 	Reachable(domain string)
-	Forward(ctx context.Context, d *sipdomain.Domain, address jid.JID, req []byte) ([]byte, error)
-	OnForwarded(handle func(req []byte) ([]byte, error))
+	Forward(ctx context.Context, d *sipdomain.Domain, req sipdomain.Forwarded) ([]byte, error)
+	OnForwarded(handle func(sipdomain.Forwarded) ([]byte, error))
 
 	Access(u, watcher jid.JID) sipdomain.Access
 	FetchAccess(u, watcher jid.JID) sipdomain.Access

@@ -2,21 +2,20 @@ package federation
 
 import (
 	"context"
-	"encoding/json"
 
 	"github.com/emiago/sipgo/sip"
 
 	"muster/edges/sip/dialog"
 	"muster/edges/sip/wire"
 	"muster/internal/fault"
-	"muster/internal/rpc"
+	"muster/internal/sip/sipdomain"
 )
 
 // A request for a peer cluster's user is authenticated where it arrives and handled by the user's home cluster, which
 // holds the dialogs and sends its own requests directly. A forwarded request is never forwarded again.
 
 // dispatch returns the response to an authenticated request. f.User is the recipient as the request names it.
-func (r *fedRun) dispatch(req *sip.Request, f forwardedRequest, mayForward bool) []byte {
+func (r *fedRun) dispatch(req *sip.Request, f sipdomain.Forwarded, mayForward bool) []byte {
 	peer := r.peerOf(f.Remote)
 	if peer == nil {
 		return []byte(wire.Respond(req, sip.StatusForbidden, "Forbidden").String())
@@ -25,8 +24,7 @@ func (r *fedRun) dispatch(req *sip.Request, f forwardedRequest, mayForward bool)
 	if !local && mayForward {
 		ctx, cancel := context.WithTimeout(r.ctx, handleTime)
 		defer cancel()
-		body, _ := json.Marshal(f) // bytes and strings
-		switch text, err := r.feature.Forward(ctx, peer.domain(), f.User, body); {
+		switch text, err := r.feature.Forward(ctx, peer.domain(), f); {
 		case err == nil:
 			return text
 		case !fault.Is(err, fault.NotFound) && !fault.Is(err, fault.NotSupported):
@@ -45,8 +43,7 @@ func (r *fedRun) dispatch(req *sip.Request, f forwardedRequest, mayForward bool)
 }
 
 // fromPeerCluster handles a request that a peer cluster has forwarded.
-func (s *federation) fromPeerCluster(body []byte) (text []byte, err error) {
-	f, _ := rpc.Decode[forwardedRequest](body)
+func (s *federation) fromPeerCluster(f sipdomain.Forwarded) (text []byte, err error) {
 	req := s.parseForwarded(f)
 	if req == nil || wire.Check(req) != nil || federationHandler(req.Method) == nil {
 		return nil, fault.New(fault.BadRequest, "sipfederation.request", "", "malformed SIP request")
@@ -59,7 +56,7 @@ func (s *federation) fromPeerCluster(body []byte) (text []byte, err error) {
 }
 
 // parseForwarded returns nil if the request is malformed.
-func (s *federation) parseForwarded(f forwardedRequest) *sip.Request {
+func (s *federation) parseForwarded(f sipdomain.Forwarded) *sip.Request {
 	m, _ := s.parser.ParseSIP(f.Frame)
 	req, _ := m.(*sip.Request)
 	if req != nil {

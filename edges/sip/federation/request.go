@@ -17,6 +17,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/rpc"
+	"muster/internal/sip/sipdomain"
 	"muster/router"
 )
 
@@ -25,7 +26,7 @@ const (
 	methodBeNotify  = sip.RequestMethod("BENOTIFY") // Microsoft's NOTIFY without a response
 	handleTime      = 20 * time.Second              // for one request, within the peer's 32 seconds
 
-	askFederation rpc.Actor[forwardedRequest, []byte] = "sipfederation.request" // the response is SIP text
+	askFederation rpc.Actor[sipdomain.Forwarded, []byte] = "sipfederation.request" // the response is SIP text
 )
 
 // fedIncoming is a well-formed request from an authenticated remote user to a local one, at the remote user's owner.
@@ -108,7 +109,7 @@ func (r *fedRun) request(c *fedConn, req *sip.Request, frame []byte) {
 		defer r.count.busy.Add(-1)
 		var text []byte
 		r.guard(func() {
-			text = r.dispatch(req, forwardedRequest{frame, pair.user, pair.remote, c.contact(), c.from.String()}, true)
+			text = r.dispatch(req, sipdomain.Forwarded{frame, pair.user, pair.remote, c.contact(), c.from.String()}, true)
 		})
 		if text == nil {
 			text = []byte(wire.Respond(req, sip.StatusInternalServerError, "Internal Server Error").String())
@@ -169,17 +170,8 @@ func (r *fedRun) filter(c *fedConn, req *sip.Request) (pair fedPair, res *sip.Re
 	return pair, nil
 }
 
-// forwardedRequest is an authenticated request on its way to the owner.
-type forwardedRequest struct {
-	Frame   []byte  `json:"frame"`
-	User    jid.JID `json:"user"`
-	Remote  jid.JID `json:"remote"`
-	Contact string  `json:"contact"`
-	Source  string  `json:"source"`
-}
-
 // atOwner has the remote user's owner handle a request, and returns the response's text.
-func (r *fedRun) atOwner(req *sip.Request, f forwardedRequest) []byte {
+func (r *fedRun) atOwner(req *sip.Request, f sipdomain.Forwarded) []byte {
 	if r.owns(f.Remote) {
 		return r.handle(req, f)
 	}
@@ -196,7 +188,7 @@ func (r *fedRun) atOwner(req *sip.Request, f forwardedRequest) []byte {
 }
 
 // forwarded receives a request from another node, in the remote user's actor.
-func (s *federation) forwarded(c *router.Ctx, f forwardedRequest, reply func([]byte, error)) {
+func (s *federation) forwarded(c *router.Ctx, f sipdomain.Forwarded, reply func([]byte, error)) {
 	c.Pin()
 	go func() {
 		defer c.Unpin()
@@ -220,7 +212,7 @@ func (s *federation) forwarded(c *router.Ctx, f forwardedRequest, reply func([]b
 
 var errStopped = fault.New(fault.Unavailable, "sipfederation", "", "the SIP federation service is not running on this node")
 
-func (r *fedRun) handle(req *sip.Request, f forwardedRequest) []byte {
+func (r *fedRun) handle(req *sip.Request, f sipdomain.Forwarded) []byte {
 	ctx, cancel := context.WithTimeout(r.ctx, handleTime)
 	defer cancel()
 	q := &fedIncoming{Request: req, fedPair: fedPair{f.User, f.Remote}, ctx: ctx, peer: r.peerOf(f.Remote), contact: f.Contact, inside: wire.TagOf(req.To().Params) != ""}

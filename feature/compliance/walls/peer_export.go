@@ -16,12 +16,15 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 )
 
 const (
 	// methodPull takes the digest of the caller's last export, and returns the current export, or nothing if it is the same.
-	methodPull = "walls.pull"
-	pullWait   = 30 * time.Second // for a change, before a pull is answered with nothing
+	// The export stays encoded, because the digest is that of its bytes.
+	methodPull rpc.Peer[string, []byte] = "walls.pull"
+
+	pullWait = 30 * time.Second // for a change, before a pull is answered with nothing
 )
 
 // export is what a cluster reports to its peers. It never includes another cluster's walls.
@@ -81,7 +84,7 @@ func digestOf(body []byte) string {
 }
 
 // servePull holds a peer's request until the export differs from the peer's copy, so that changes arrive at once.
-func (f *Feature) servePull(ctx context.Context, _ peering.Peer, known []byte) ([]byte, error) {
+func (f *Feature) servePull(ctx context.Context, _ peering.Peer, known string) ([]byte, error) {
 	if barrier := f.r.Executor().Barrier; barrier != nil { // a node that is behind would lift the newest walls
 		if err := barrier(ctx); err != nil {
 			return nil, err
@@ -92,7 +95,7 @@ func (f *Feature) servePull(ctx context.Context, _ peering.Peer, known []byte) (
 	for {
 		changed := f.compiled.next()
 		body, err := f.encodeExport()
-		if err != nil || digestOf(body) != string(known) {
+		if err != nil || digestOf(body) != known {
 			return body, err
 		}
 		select {
@@ -100,7 +103,7 @@ func (f *Feature) servePull(ctx context.Context, _ peering.Peer, known []byte) (
 		case <-timeout.C:
 			return nil, nil
 		case <-ctx.Done():
-			return nil, fault.New(fault.Unavailable, methodPull, "", "the peer's node is stopping; try again shortly")
+			return nil, fault.New(fault.Unavailable, string(methodPull), "", "the peer's node is stopping; try again shortly")
 		}
 	}
 }

@@ -27,7 +27,7 @@ const (
 )
 
 func (f *Feature) setupPeers(reg *router.Registry) {
-	f.mesh.Handle(methodPull, f.servePull)
+	methodPull.Handle(f.mesh, f.servePull)
 	reg.Schedule(f.mesh.PerPeer(router.Job{Name: "peer-walls", Where: jobs.ControlLeader}, f.pullJob))
 }
 
@@ -44,7 +44,7 @@ func (f *Feature) pullJob(p peering.Peer) router.Job {
 
 		next, err := f.pull(ctx, peer, known)
 		if err != nil {
-			return false, fault.New(fault.Unavailable, methodPull, peer.Name, "cannot update the ethical walls of peer "+peer.Name+", so the last copy applies: "+fault.Public(err))
+			return false, fault.New(fault.Unavailable, string(methodPull), peer.Name, "cannot update the ethical walls of peer "+peer.Name+", so the last copy applies: "+fault.Public(err))
 		}
 		digest = next
 		return false, nil
@@ -53,14 +53,14 @@ func (f *Feature) pullJob(p peering.Peer) router.Job {
 
 // pull stores a peer's export unless it has the known digest, and returns its digest.
 func (f *Feature) pull(ctx context.Context, peer peering.Peer, known string) (string, error) {
-	body, err := f.mesh.Call(ctx, peer.ID, methodPull, []byte(known))
+	body, err := methodPull.Call(ctx, f.mesh, peer.ID, known)
 	if err != nil || len(body) == 0 {
 		return known, err
 	}
 
 	var in export
 	if err := json.Unmarshal(body, &in); err != nil {
-		return "", &fault.Error{Code: fault.BadRequest, Op: methodPull, Subject: peer.Name, Text: "malformed reply", Err: err}
+		return "", &fault.Error{Code: fault.BadRequest, Op: string(methodPull), Subject: peer.Name, Text: "malformed reply", Err: err}
 	}
 	return digestOf(body), f.proposeEach(ctx, updates(f.r.State(), state.PeerCopy{ID: peer.ID, Name: peer.Name, Walls: in.Walls}, in.Members))
 }

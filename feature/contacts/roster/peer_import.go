@@ -2,7 +2,6 @@ package roster
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"slices"
 
@@ -12,15 +11,16 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/log"
 )
 
-const importMethod = "roster.import"
+// importMethod returns the reasons for refusals under the keys of their pairs.
+const importMethod rpc.Peer[map[int]PeerPair, map[int]string] = "roster.import"
 
 // ImportPeers reaches the peer clusters of imported contacts.
 type ImportPeers interface {
-	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
-	Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error)
+	rpc.PeerLink
 	Owns(peerID string, j jid.JID) bool
 	PeerName(peerID string) string
 }
@@ -35,7 +35,7 @@ type PeerPair struct {
 // UseImportPeers enables ImportAtPeers and serves the peers' imports. Call it before the router starts.
 func (f *Feature) UseImportPeers(p ImportPeers) {
 	f.importPeers = p
-	p.Handle(importMethod, f.importFromPeer)
+	importMethod.Handle(p, f.importFromPeer)
 }
 
 // ImportAtPeers writes the contacts' halves of the subscriptions, with one call per peer. It returns the failures
@@ -53,19 +53,14 @@ func (f *Feature) ImportAtPeers(ctx context.Context, pairs map[int]PeerPair) map
 		byPeer[id][i] = p
 	}
 	for id, some := range byPeer { // order: independent
-		req, _ := json.Marshal(some) // strings always can be
-		var refused map[int]string
-		answer, err := f.importPeers.Call(ctx, id, importMethod, req)
-		if err == nil {
-			err = json.Unmarshal(answer, &refused)
-		}
+		refused, err := importMethod.Call(ctx, f.importPeers, id, some)
 		for i, p := range some { // order: independent
 			why := refused[i]
 			if err != nil {
 				why = fault.Public(err)
 			}
 			if why != "" {
-				failed[i] = fault.New(fault.NotAcceptable, importMethod, p.Contact,
+				failed[i] = fault.New(fault.NotAcceptable, string(importMethod), p.Contact,
 					"the contact shows no presence, because peer "+f.importPeers.PeerName(id)+" did not store the subscription ("+why+"); check that peer and import the row again")
 			}
 		}
@@ -73,11 +68,7 @@ func (f *Feature) ImportAtPeers(ctx context.Context, pairs map[int]PeerPair) map
 	return failed
 }
 
-func (f *Feature) importFromPeer(ctx context.Context, peerID string, req []byte) ([]byte, error) {
-	var pairs map[int]PeerPair
-	if json.Unmarshal(req, &pairs) != nil {
-		return nil, fault.New(fault.BadRequest, importMethod, "", "a peer cluster sent a malformed roster import; check that both clusters run compatible releases")
-	}
+func (f *Feature) importFromPeer(ctx context.Context, peerID string, pairs map[int]PeerPair) (map[int]string, error) {
 	r, refused := f.reg.Router(), map[int]string{}
 	var entries []*log.Entry
 	var rows []int
@@ -107,12 +98,13 @@ func (f *Feature) importFromPeer(ctx context.Context, peerID string, req []byte)
 	}
 	if len(entries) > 0 {
 		ctx = operation.As(ctx, operation.Caller{Name: "peer " + f.importPeers.PeerName(peerID), Surface: "system"})
-		audited, done := r.Executor().Attach(ctx, importMethod, fmt.Sprintf("%d subscriptions", len(targets)))
+		audited, done := r.Executor().Attach(ctx, string(importMethod), fmt.Sprintf("%d subscriptions", len(targets)))
 		slices.Sort(targets)
 		operation.NameTargets(audited, targets)
 
 		results, err := r.Proposer().Propose(audited, entries...)
-		if done(err); err != nil {
+		done(err)
+		if err != nil {
 			return nil, err
 		}
 		for i, res := range results {
@@ -121,5 +113,5 @@ func (f *Feature) importFromPeer(ctx context.Context, peerID string, req []byte)
 			}
 		}
 	}
-	return json.Marshal(refused)
+	return refused, nil
 }

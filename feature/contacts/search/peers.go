@@ -2,7 +2,6 @@ package search
 
 import (
 	"context"
-	"encoding/json"
 	"time"
 
 	"muster/feature/contacts/blocking/reach"
@@ -10,21 +9,20 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/person"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
 // Peers reaches the peer clusters.
 type Peers interface {
-	// Handle registers the handler of a call from peers.
-	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
-	// CallAll passes each peer's answer to take, until that returns false or ctx ends.
-	CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) bool) (complete bool)
+	rpc.PeerLink
 	// Owns reports whether a JID is routed to a peer.
 	Owns(peerID string, j jid.JID) bool
 }
 
 const (
-	peerMethod  = "search.users"
+	peerMethod rpc.Peer[peerQuery, []peerResult] = "search.users"
+
 	peerTimeout = 3 * time.Second // after which the results lack a peer's users
 )
 
@@ -54,7 +52,7 @@ func (r peerResult) rank() rank {
 // UsePeers includes the users of peer clusters in searches. Call it before the router starts.
 func (f *Feature) UsePeers(p Peers) {
 	f.peers = p
-	p.Handle(peerMethod, f.answerPeer)
+	peerMethod.Handle(p, f.answerPeer)
 }
 
 // onPeers returns the matching users of the peers that answer in time.
@@ -64,10 +62,7 @@ func (f *Feature) onPeers(ctx context.Context, asker jid.JID, t terms) (all []fo
 	}
 	ctx, cancel := context.WithTimeout(ctx, peerTimeout)
 	defer cancel()
-	req, _ := json.Marshal(peerQuery{asker.Bare().String(), t}) // texts
-	f.peers.CallAll(ctx, peerMethod, req, func(peerID string, answer []byte) bool {
-		var results []peerResult
-		_ = json.Unmarshal(answer, &results) // a malformed answer counts as none
+	peerMethod.CallAll(ctx, f.peers, peerQuery{asker.Bare().String(), t}, func(peerID string, results []peerResult) bool {
 		for _, r := range results[:min(len(results), maxFound)] {
 			if j, err := jid.Parse(r.JID); err == nil && r.Text != nil && j.IsBare() && f.peers.Owns(peerID, j) && f.r.May(asker, router.Find, j) {
 				all = append(all, found{j.String(), r.Text, r.rank()})
@@ -79,15 +74,13 @@ func (f *Feature) onPeers(ctx context.Context, asker jid.JID, t terms) (all []fo
 }
 
 // answerPeer searches the local accounts for a peer's user.
-func (f *Feature) answerPeer(_ context.Context, peerID string, req []byte) ([]byte, error) {
-	var q peerQuery
-	err := json.Unmarshal(req, &q)
-	asker, badJID := jid.Parse(q.Asker)
+func (f *Feature) answerPeer(_ context.Context, peerID string, q peerQuery) ([]peerResult, error) {
+	asker, err := jid.Parse(q.Asker)
 	switch {
-	case err != nil || badJID != nil || !q.Terms.enough():
-		return nil, fault.New(fault.BadRequest, peerMethod, "", "a peer cluster sent a malformed search request; check that both clusters run compatible releases")
+	case err != nil || !q.Terms.enough():
+		return nil, fault.New(fault.BadRequest, string(peerMethod), "", "a peer cluster sent a malformed search request; check that both clusters run compatible releases")
 	case !f.peers.Owns(peerID, asker) || !reach.MaySearch(f.r, asker):
-		return nil, fault.New(fault.Forbidden, peerMethod, q.Asker, "this user may not search this cluster; see search.who")
+		return nil, fault.New(fault.Forbidden, string(peerMethod), q.Asker, "this user may not search this cluster; see search.who")
 	}
 
 	var results []peerResult
@@ -95,5 +88,5 @@ func (f *Feature) answerPeer(_ context.Context, peerID string, req []byte) ([]by
 	for _, one := range f.local(asker.Domain, q.Terms, unreachable) {
 		results = append(results, peerResult{one.jid, one.text, one.isLoose(), one.how == byDetails})
 	}
-	return json.Marshal(results)
+	return results, nil
 }

@@ -23,6 +23,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/internal/sip/sipdomain"
 	"muster/router"
 	"muster/router/stanza"
@@ -79,7 +80,7 @@ type Feature struct {
 	r         *router.Router
 	queue     *remote.Feature
 	addresses Addresses
-	peers     Peers
+	peers     rpc.PeerLink
 	set       atomic.Pointer[sipdomain.Set]
 
 	edge  sipdomain.Edge

@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/internal/storage/fileid"
 	"muster/router"
 	"muster/router/jobs"
@@ -22,7 +22,7 @@ import (
 // counts. No index leads from a file to its messages, so one scan of the messages since the upload serves all waiting files.
 
 const (
-	linkedMethod = "files.linked" // which of these files may a message of the called cluster have?
+	linkedMethod rpc.Peer[uploadTimes, map[string]uses] = "files.linked" // which of these files may a message of the called cluster have?
 
 	scanStep     = 10_000 // messages between two checks for cancellation
 	longScan     = 10 * time.Second
@@ -247,28 +247,20 @@ func (f *Feature) dropLinkedOnPeers(ctx context.Context, files uploadTimes) erro
 	ctx, cancel := context.WithTimeout(ctx, peerScanTime)
 	defer cancel()
 
-	request, _ := json.Marshal(files) // texts and times
-	understood := true
-	unreachable := f.mesh.QueryAll(ctx, linkedMethod, request, func(_ string, answer []byte) bool {
-		var there map[string]uses
-		understood = json.Unmarshal(answer, &there) == nil && understood
+	unreachable, understood := linkedMethod.QueryAll(ctx, f.mesh, files, func(_ string, there map[string]uses) bool {
 		maps.DeleteFunc(files, func(id string, _ time.Time) bool { return there[id].Attached })
 		return true
 	})
 	if len(unreachable) > 0 || !understood {
-		return fault.New(fault.Unavailable, linkedMethod, "",
+		return fault.New(fault.Unavailable, string(linkedMethod), "",
 			"a peer cluster does not answer or runs release 2.0, so the files of erased messages stay downloadable; see muster status peer")
 	}
 	return nil
 }
 
-func (f *Feature) answerLinked(ctx context.Context, _ string, request []byte) ([]byte, error) {
-	var files uploadTimes
-	if err := json.Unmarshal(request, &files); err != nil {
-		return nil, err
-	}
+func (f *Feature) answerLinked(ctx context.Context, _ string, files uploadTimes) (map[string]uses, error) {
 	if f.r.Messages() == nil {
-		return nil, fault.New(fault.Unavailable, linkedMethod, "", "this node has no message store")
+		return nil, fault.New(fault.Unavailable, string(linkedMethod), "", "this node has no message store")
 	}
 
 	all, err := f.usesAnywhere(ctx, files)
@@ -278,5 +270,5 @@ func (f *Feature) answerLinked(ctx context.Context, _ string, request []byte) ([
 	for id, found := range all {
 		all[id] = uses{Attached: found.Attached} // without this cluster's JIDs
 	}
-	return json.Marshal(all)
+	return all, nil
 }

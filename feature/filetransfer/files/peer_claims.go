@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/plural"
+	"muster/internal/rpc"
 	"muster/internal/storage/fileid"
 )
 
@@ -18,7 +18,7 @@ import (
 // before a file is deleted, and the file stays until all have answered.
 
 const (
-	claimsMethod = "files.claims"
+	claimsMethod rpc.Peer[[]claimedFile, claimsAnswer] = "files.claims"
 
 	maxClaims  = 500 // files in one call
 	claimsLast = time.Hour
@@ -92,11 +92,7 @@ func (c *claims) ask(ctx context.Context, files ...state.File) []compliance.Item
 func (c *claims) call(ctx context.Context, asked []claimedFile) bool {
 	ctx, cancel := context.WithTimeout(ctx, statTimeout)
 	defer cancel()
-	req, _ := json.Marshal(asked) // texts
-	understood := true
-	return c.f.mesh.CallAll(ctx, claimsMethod, req, func(_ string, body []byte) bool {
-		var answer claimsAnswer
-		understood = json.Unmarshal(body, &answer) == nil && understood
+	return claimsMethod.CallAll(ctx, c.f.mesh, asked, func(_ string, answer claimsAnswer) bool {
 		for _, id := range answer.Attached {
 			if c.known[id] != compliance.OnHold {
 				c.known[id] = compliance.Attached
@@ -106,7 +102,7 @@ func (c *claims) call(ctx context.Context, asked []claimedFile) bool {
 			c.known[id] = compliance.OnHold
 		}
 		return true
-	}) && understood
+	})
 }
 
 // refuseRemoval returns a Conflict if files stay stored only for a peer, so that its removal would delete them.
@@ -126,9 +122,8 @@ func (f *Feature) refuseRemoval(ctx context.Context, peerID string) error {
 	defer cancel()
 	required := 0
 	for asked := range slices.Chunk(withdrawn, maxClaims) {
-		var answer claimsAnswer
-		req, _ := json.Marshal(asked) // texts
-		if body, err := f.mesh.Call(ctx, peerID, claimsMethod, req); err != nil || json.Unmarshal(body, &answer) != nil {
+		answer, err := claimsMethod.Call(ctx, f.mesh, peerID, asked)
+		if err != nil {
 			return refuse("it does not say whether its compliance records or legal holds require any of "+plural.Count(len(withdrawn), "withdrawn file", "withdrawn files"), "Reconnect or upgrade it")
 		}
 		required += len(answer.Held) + len(answer.Attached)
@@ -140,15 +135,13 @@ func (f *Feature) refuseRemoval(ctx context.Context, peerID string) error {
 }
 
 // answerClaims tells a peer which of its files this cluster's records and holds cover.
-func (f *Feature) answerClaims(_ context.Context, _ string, req []byte) ([]byte, error) {
-	var asked []claimedFile
-	if json.Unmarshal(req, &asked) != nil || len(asked) > maxClaims {
-		return nil, fault.New(fault.BadRequest, claimsMethod, "", "a peer cluster sent a malformed request about files that compliance records require; check that both clusters run compatible releases")
+func (f *Feature) answerClaims(_ context.Context, _ string, asked []claimedFile) (answer claimsAnswer, _ error) {
+	if len(asked) > maxClaims {
+		return answer, fault.New(fault.BadRequest, string(claimsMethod), "", "a peer cluster sent a malformed request about files that compliance records require; check that both clusters run compatible releases")
 	}
 	if isolated, _ := f.r.Isolated(); isolated || f.r.Messages() == nil {
-		return nil, fault.New(fault.Unavailable, claimsMethod, "", "this node does not have the current compliance record, because it is partitioned or has no message store; check the node with muster status")
+		return answer, fault.New(fault.Unavailable, string(claimsMethod), "", "this node does not have the current compliance record, because it is partitioned or has no message store; check the node with muster status")
 	}
-	var answer claimsAnswer
 	guard := f.deletionGuard()
 	for _, file := range asked {
 		switch reason := guard.Keeps(itemOf(state.File{ID: fileid.Public(file.ID), Owner: file.Owner}), compliance.Removal); reason {
@@ -158,8 +151,8 @@ func (f *Feature) answerClaims(_ context.Context, _ string, req []byte) ([]byte,
 		case compliance.Attached:
 			answer.Attached = append(answer.Attached, file.ID)
 		default:
-			return nil, fault.New(fault.Unavailable, claimsMethod, "", string(reason))
+			return answer, fault.New(fault.Unavailable, string(claimsMethod), "", string(reason))
 		}
 	}
-	return json.Marshal(answer)
+	return answer, nil
 }

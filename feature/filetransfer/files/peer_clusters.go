@@ -2,13 +2,13 @@ package files
 
 import (
 	"context"
-	"encoding/json"
 	"io"
 	"sync"
 	"time"
 
 	"muster/feature/filetransfer/files/state"
 	"muster/internal/fault"
+	"muster/internal/rpc"
 	"muster/internal/storage/blob"
 )
 
@@ -17,36 +17,33 @@ import (
 
 // Mesh reaches the peer clusters.
 type Mesh interface {
-	// Handle registers the handler of a call from peers.
-	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
+	rpc.PeerLink
 	// BeforeRemove registers fn to refuse the removal of a peer.
 	BeforeRemove(fn func(ctx context.Context, peerID string) error)
 	// PeerName returns the name of a peer.
 	PeerName(peerID string) string
-	// Call calls one peer.
-	Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error)
-	// CallAll passes each peer's answer to take, until that returns false or ctx ends. complete: all have answered.
-	CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) bool) (complete bool)
-	// QueryAll is like CallAll, but returns the IM domains of the peers that have the method and did not answer.
-	QueryAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) bool) (unreachable []string)
 	// MapJID replaces this cluster's service domains by their aliases if outward is set, and else the reverse.
 	MapJID(text string, outward bool) string
 }
 
+type (
+	statRPC = rpc.Peer[string, *meshFile] // nil: the cluster has no file with that ID
+	readRPC = rpc.Peer[meshRead, []byte]
+)
+
 const (
-	statMethod = "files.stat"
-	readMethod = "files.read"
+	statMethod statRPC = "files.stat"
+	readMethod readRPC = "files.read"
 
 	// The same for compliance exports: they also serve withdrawn files, and are not downloads.
-	statEvidenceMethod = "files.stat-evidence"
-	readEvidenceMethod = "files.read-evidence"
+	statEvidenceMethod statRPC = "files.stat-evidence"
+	readEvidenceMethod readRPC = "files.read-evidence"
 
 	meshChunk   = 1 << 20 // bytes of one read
 	statTimeout = 10 * time.Second
 	maxLookups  = 32 // that a node has under way: anybody can request an unknown ID
 )
 
-// meshFile is the answer to statMethod. An empty answer says that the cluster does not have the file.
 type meshFile struct {
 	Name   string    `json:"name"`
 	Type   string    `json:"type"`
@@ -64,14 +61,14 @@ type meshRead struct {
 func (f *Feature) UseMesh(m Mesh) {
 	f.mesh, f.lookups = m, make(chan struct{}, maxLookups)
 	downloads, evidence := meshServer{f, f.findHere, true}, meshServer{f, f.findEvidence, false}
-	m.Handle(statMethod, downloads.stat)
-	m.Handle(readMethod, downloads.read)
-	m.Handle(statEvidenceMethod, evidence.stat)
-	m.Handle(readEvidenceMethod, evidence.read)
-	m.Handle(claimsMethod, f.answerClaims)
-	m.Handle(retractMethod, f.answerRetract)
-	m.Handle(usesMethod, f.answerUses)
-	m.Handle(linkedMethod, f.answerLinked)
+	statMethod.Handle(m, downloads.stat)
+	readMethod.Handle(m, downloads.read)
+	statEvidenceMethod.Handle(m, evidence.stat)
+	readEvidenceMethod.Handle(m, evidence.read)
+	claimsMethod.Handle(m, f.answerClaims)
+	retractMethod.Handle(m, f.answerRetract)
+	usesMethod.Handle(m, f.answerUses)
+	linkedMethod.Handle(m, f.answerLinked)
 	m.BeforeRemove(f.refuseRemoval)
 }
 
@@ -80,7 +77,7 @@ func errNoFile(id string) error {
 }
 
 // findOnPeers opens a file that this cluster did not issue, with a pair of methods.
-func (f *Feature) findOnPeers(ctx context.Context, id, stat, read string) (*blob.Content, error) {
+func (f *Feature) findOnPeers(ctx context.Context, id string, stat statRPC, read readRPC) (*blob.Content, error) {
 	r, err := f.locateOnPeers(ctx, id, stat, read)
 	if err != nil {
 		return nil, err
@@ -88,7 +85,7 @@ func (f *Feature) findOnPeers(ctx context.Context, id, stat, read string) (*blob
 	return &blob.Content{Name: blob.CleanName(r.file.Name), Type: blob.CleanType(r.file.Type), Digest: r.file.Digest, Time: r.file.Time, ReadSeekCloser: r}, nil
 }
 
-func (f *Feature) locateOnPeers(ctx context.Context, id, stat, read string) (*meshReader, error) {
+func (f *Feature) locateOnPeers(ctx context.Context, id string, stat statRPC, read readRPC) (*meshReader, error) {
 	if b, err := letters.DecodeString(id); f.mesh == nil || err != nil || len(b) != randomID+markID {
 		return nil, errNoFile(id)
 	}
@@ -98,9 +95,9 @@ func (f *Feature) locateOnPeers(ctx context.Context, id, stat, read string) (*me
 	select {
 	case f.lookups <- struct{}{}:
 		defer func() { <-f.lookups }()
-		complete = f.mesh.CallAll(lookup, stat, []byte(id), func(peerID string, answer []byte) bool {
-			if json.Unmarshal(answer, &r.file) == nil && r.file.Size >= 0 {
-				r.peer = peerID
+		complete = stat.CallAll(lookup, f.mesh, id, func(peerID string, file *meshFile) bool {
+			if file != nil && file.Size >= 0 {
+				r.peer, r.file = peerID, *file
 			}
 			return r.peer == ""
 		})
@@ -122,22 +119,21 @@ type meshServer struct {
 	logged bool // as a download
 }
 
-func (s meshServer) stat(ctx context.Context, _ string, id []byte) ([]byte, error) {
-	content, err := s.find(ctx, string(id))
+func (s meshServer) stat(ctx context.Context, _, id string) (*meshFile, error) {
+	content, err := s.find(ctx, id)
 	if fault.Is(err, fault.NotFound) {
 		return nil, nil
 	} else if err != nil {
 		return nil, err
 	}
 	defer content.Close()
-	file, _ := state.Get(s.f.r.State(), string(id))
-	return json.Marshal(meshFile{content.Name, content.Type, file.Size, content.Digest, content.Time})
+	file, _ := state.Get(s.f.r.State(), id)
+	return &meshFile{content.Name, content.Type, file.Size, content.Digest, content.Time}, nil
 }
 
-func (s meshServer) read(ctx context.Context, peerID string, req []byte) ([]byte, error) {
-	var q meshRead
-	if json.Unmarshal(req, &q) != nil || q.Offset < 0 {
-		return nil, fault.New(fault.BadRequest, readMethod, "", "a peer cluster sent a malformed request for an uploaded file; check that both clusters run compatible releases")
+func (s meshServer) read(ctx context.Context, peerID string, q meshRead) ([]byte, error) {
+	if q.Offset < 0 {
+		return nil, fault.New(fault.BadRequest, string(readMethod), "", "a peer cluster sent a malformed request for an uploaded file; check that both clusters run compatible releases")
 	}
 	content, err := s.find(ctx, q.ID)
 	if err != nil {
@@ -157,7 +153,7 @@ func (s meshServer) read(ctx context.Context, peerID string, req []byte) ([]byte
 type meshReader struct {
 	ctx      context.Context // of the request that it answers
 	mesh     Mesh
-	method   string
+	method   readRPC
 	peer, id string
 	file     meshFile
 
@@ -176,8 +172,7 @@ func (r *meshReader) Read(p []byte) (int, error) {
 	if len(r.chunk) == 0 {
 		ctx, cancel := context.WithTimeout(r.ctx, stallTime)
 		defer cancel()
-		req, _ := json.Marshal(meshRead{r.id, r.at}) // a text and a number
-		chunk, err := r.mesh.Call(ctx, r.peer, r.method, req)
+		chunk, err := r.method.Call(ctx, r.mesh, r.peer, meshRead{r.id, r.at})
 		if err != nil {
 			return 0, err
 		}

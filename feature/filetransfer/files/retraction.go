@@ -2,7 +2,6 @@ package files
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"maps"
 	"slices"
@@ -16,6 +15,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
@@ -23,7 +23,7 @@ import (
 // unless it is still in use (uses.go). The cluster with the message finds the file, and the cluster with the file decides.
 
 const (
-	retractMethod = "files.retract" // the uploader has retracted the file in a room of the calling cluster
+	retractMethod rpc.Peer[retractedFile, rpc.None] = "files.retract" // the uploader has retracted the file in a room of the calling cluster
 
 	// settleTime lets the messages just before a retraction reach the transfer log and the archives of peer clusters.
 	settleTime = gatherTime + time.Second
@@ -137,21 +137,16 @@ func (f *Feature) retractOnPeer(ctx context.Context, x retractedFile) error {
 	}
 
 	x.To = f.mesh.MapJID(x.To, true)
-	request, _ := json.Marshal(x) // texts and a time
-	_, err = f.mesh.Call(ctx, remote.peer, retractMethod, request)
+	_, err = retractMethod.Call(ctx, f.mesh, remote.peer, x)
 	return err
 }
 
-func (f *Feature) answerRetract(ctx context.Context, _ string, request []byte) ([]byte, error) {
-	var x retractedFile
-	if err := json.Unmarshal(request, &x); err != nil {
-		return nil, err
-	}
-	return nil, f.retractHere(ctx, x)
+func (f *Feature) answerRetract(ctx context.Context, _ string, x retractedFile) (rpc.None, error) {
+	return rpc.None{}, f.retractHere(ctx, x)
 }
 
 // errSilentPeer replaces faults whose subject may be a download key.
 func errSilentPeer(author string) error {
-	return fault.New(fault.Unavailable, retractMethod, author,
+	return fault.New(fault.Unavailable, string(retractMethod), author,
 		"a peer cluster does not answer, so a retracted file may still be downloadable; see muster status peer")
 }

@@ -3,7 +3,6 @@ package files
 import (
 	"bytes"
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -18,6 +17,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/internal/storage/fileid"
 	"muster/router/stanza"
 )
@@ -26,7 +26,7 @@ import (
 // and the archives say what has become of those messages. A message that no archive shows counts as a use.
 
 const (
-	usesMethod = "files.uses"
+	usesMethod rpc.Peer[usesQuery, uses] = "files.uses"
 
 	uploadSkew   = time.Minute // between the times of an upload and of messages, which come from different logs
 	firstMessage = time.Hour   // after its upload, within which a file is first sent
@@ -125,7 +125,7 @@ func (f *Feature) bookmarkedRooms(owner string) (all []string) {
 
 func (f *Feature) usesHere(ctx context.Context, q usesQuery) (found uses, err error) {
 	if isolated, _ := f.r.Isolated(); isolated || f.r.Messages() == nil {
-		return found, fault.New(fault.Unavailable, usesMethod, q.Owner,
+		return found, fault.New(fault.Unavailable, string(usesMethod), q.Owner,
 			"this node is partitioned or has no message store, so the file of a deleted message stays downloadable; see muster status")
 	}
 
@@ -187,11 +187,7 @@ func (f *Feature) addUsesOnPeers(ctx context.Context, q usesQuery, found *uses) 
 	defer cancel()
 
 	q.Archives = slices.DeleteFunc(slices.Clone(q.Archives), func(name string) bool { return !f.isPeerRoom(name) })
-	request, _ := json.Marshal(q) // texts and a time
-	understood := true
-	unreachable := f.mesh.QueryAll(ctx, usesMethod, request, func(_ string, answer []byte) bool {
-		var there uses
-		understood = json.Unmarshal(answer, &there) == nil && understood
+	unreachable, understood := usesMethod.QueryAll(ctx, f.mesh, q, func(_ string, there uses) bool {
 		found.Attached = found.Attached || there.Attached
 		found.First = found.First || there.First
 		found.SentTo = append(found.SentTo, there.SentTo...)
@@ -203,12 +199,7 @@ func (f *Feature) addUsesOnPeers(ctx context.Context, q usesQuery, found *uses) 
 	return nil
 }
 
-func (f *Feature) answerUses(ctx context.Context, _ string, request []byte) ([]byte, error) {
-	var q usesQuery
-	if err := json.Unmarshal(request, &q); err != nil {
-		return nil, err
-	}
-
+func (f *Feature) answerUses(ctx context.Context, _ string, q usesQuery) (uses, error) {
 	for i, name := range q.Archives {
 		q.Archives[i] = f.mesh.MapJID(name, false)
 	}
@@ -216,13 +207,13 @@ func (f *Feature) answerUses(ctx context.Context, _ string, request []byte) ([]b
 
 	found, err := f.usesHere(ctx, q)
 	if err != nil {
-		return nil, err
+		return uses{}, err
 	}
 
 	for i, name := range found.SentTo {
 		found.SentTo[i] = f.mesh.MapJID(name, true)
 	}
-	return json.Marshal(found)
+	return found, nil
 }
 
 func (f *Feature) isPeerRoom(address string) bool {

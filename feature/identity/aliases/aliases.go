@@ -38,7 +38,7 @@ var _ names.Index = (*Feature)(nil)
 // New returns the feature.
 func New(peers Peers) *Feature {
 	f := &Feature{peers: peers}
-	peers.Handle(peerMethod, f.answerPeer)
+	peerMethod.Handle(peers, f.answerPeer)
 	return f
 }
 

@@ -108,7 +108,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.lister = router.Part[AccountLister](reg.Env())
 	f.explorer = router.Part[Explorer](reg.Env())
 	f.connections = router.Part[Connections](reg.Env())
-	f.mesh.Handle(methodAccounts, f.serveAccounts)
+	methodAccounts.Handle(f.mesh, f.serveAccounts)
 	reg.OldOnCallNode(callUserSync, f.answerUserSync)
 	reg.Schedule(f.groupsJob())
 	reg.Schedule(f.accountsJob())

@@ -2,7 +2,7 @@ package directory
 
 import (
 	"context"
-	"encoding/json"
+	"maps"
 	"slices"
 	"time"
 
@@ -10,21 +10,23 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 )
 
 // Peers often share one LDAP directory. A peer's user who is renamed there looks like a new user here, so the peers
 // are asked for the entry IDs before accounts are created.
 
+// methodAccounts takes LDAP entry IDs, and returns the JIDs of those with an account.
+const methodAccounts rpc.Peer[[]string, map[string]string] = "directory.accounts"
+
 const (
-	methodAccounts = "directory.accounts" // request: LDAP entry IDs; reply: entry ID → JID, for those with an account
-	idsPerCall     = 2000
-	peerTimeout    = 15 * time.Second // for one call
+	idsPerCall  = 2000
+	peerTimeout = 15 * time.Second // for one call
 )
 
-func (f *Feature) serveAccounts(ctx context.Context, _ peers.Peer, body []byte) ([]byte, error) {
-	var ids []string
-	if err := json.Unmarshal(body, &ids); err != nil || len(ids) > idsPerCall {
-		return nil, fault.New(fault.BadRequest, methodAccounts, "", "a peer cluster sent a malformed lookup of LDAP accounts; check that both clusters run compatible releases")
+func (f *Feature) serveAccounts(ctx context.Context, _ peers.Peer, ids []string) (map[string]string, error) {
+	if len(ids) > idsPerCall {
+		return nil, fault.New(fault.BadRequest, string(methodAccounts), "", "a peer cluster sent a malformed lookup of LDAP accounts; check that both clusters run compatible releases")
 	}
 	if barrier := f.router.Executor().Barrier; barrier != nil {
 		if err := barrier(ctx); err != nil {
@@ -39,7 +41,7 @@ func (f *Feature) serveAccounts(ctx context.Context, _ peers.Peer, body []byte) 
 		}
 		return true
 	})
-	return json.Marshal(accounts)
+	return accounts, nil
 }
 
 // peerAccounts returns the JIDs that the users have on a peer, by entry ID.
@@ -50,16 +52,13 @@ func (f *Feature) peerAccounts(ctx context.Context, peerID string, users []user.
 		for _, u := range batch {
 			ids = append(ids, u.Directory.ID)
 		}
-		body, _ := json.Marshal(ids) // strings
 		ctx, cancel := context.WithTimeout(ctx, peerTimeout)
-		reply, err := f.mesh.Call(ctx, peerID, methodAccounts, body)
+		found, err := methodAccounts.Call(ctx, f.mesh, peerID, ids)
 		cancel()
 		if err != nil {
 			return nil, err
 		}
-		if err := json.Unmarshal(reply, &accounts); err != nil {
-			return nil, err
-		}
+		maps.Copy(accounts, found)
 	}
 	return accounts, nil
 }

@@ -3,9 +3,8 @@
 package peers
 
 import (
-	"context"
-
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
@@ -27,14 +26,13 @@ type Node struct {
 
 // Mesh reaches the peer clusters.
 type Mesh interface {
+	rpc.PeerCaller
+	rpc.PeerServer[Peer]
+
 	// Peers returns the peer clusters.
 	Peers() []Peer
 	// Reachable reports whether a node of the peer responds.
 	Reachable(peerID string) bool
-	// Call sends a request to any node of a peer.
-	Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error)
-	// Handle registers the handler of a method that peers call.
-	Handle(method string, h func(ctx context.Context, from Peer, req []byte) ([]byte, error))
 	// PerPeer returns a job that runs one job for each peer.
 	PerPeer(job router.Job, forPeer func(Peer) router.Job) router.Job
 	// OnMoved registers fn for when the routing of a peer's user may have changed. fn must not block.

@@ -93,7 +93,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()
 	f.watch(reg)
 	reg.OnCallNode(methodApplied, f.serveApplied)
-	f.mesh.Handle(methodUpdate, f.serveUpdate)
+	methodUpdate.Handle(f.mesh, f.serveUpdate)
 	reg.Schedule(router.Job{Name: "room-bookmarks", Wake: f.wake, Tables: []fsm.AnyTable{cluster.InfoTable}, Begin: f.begin, Step: f.step})
 	reg.Schedule(f.mesh.PerPeer(router.Job{Name: "room-bookmarks/peers", Wake: f.wakePeers}, f.peerJob))
 	return nil

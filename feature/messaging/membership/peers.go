@@ -2,7 +2,6 @@ package membership
 
 import (
 	"context"
-	"encoding/json"
 	"slices"
 	"time"
 
@@ -11,6 +10,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -18,8 +18,8 @@ import (
 // The room's cluster sends updates to the user's cluster, and writes its own records once that has confirmed them. The
 // user's cluster has records too, so a repeated call does not restore a bookmark that the user has deleted meanwhile.
 
-// methodUpdate takes a JSON array of updates, and returns the users whose updates must be sent again later.
-const methodUpdate = "membership.update"
+// methodUpdate returns the users whose updates must be sent again later.
+const methodUpdate rpc.Peer[[]update, []string] = "membership.update"
 
 // peerRetry is the interval for updates that a peer has postponed.
 const peerRetry = 30 * time.Second
@@ -41,7 +41,7 @@ func (f *Feature) peerJob(p peers.Peer) router.Job {
 		later, err := f.send(ctx, p.ID, batch)
 		if err != nil {
 			q.add(true, batch...)
-			return false, fault.New(fault.Unavailable, methodUpdate, p.Name, "cannot update the room bookmarks of the users of peer "+p.Name+"; retrying: "+fault.Public(err))
+			return false, fault.New(fault.Unavailable, string(methodUpdate), p.Name, "cannot update the room bookmarks of the users of peer "+p.Name+"; retrying: "+fault.Public(err))
 		}
 		postponed = append(postponed, later...)
 		return q.len() > 0, nil
@@ -58,14 +58,9 @@ func (f *Feature) send(ctx context.Context, peerID string, batch []pair) (postpo
 	for i := range outward {
 		outward[i].Room = f.routes.MapJID(outward[i].Room, true)
 	}
-	request, _ := json.Marshal(outward) // texts and numbers
-	reply, err := f.mesh.Call(ctx, peerID, methodUpdate, request)
+	later, err := methodUpdate.Call(ctx, f.mesh, peerID, outward)
 	if err != nil {
 		return nil, err
-	}
-	var later []string
-	if err := json.Unmarshal(reply, &later); err != nil {
-		return nil, &fault.Error{Code: fault.BadRequest, Op: methodUpdate, Text: "malformed reply", Err: err}
 	}
 	var changes []state.Change
 	for _, u := range updates {
@@ -79,20 +74,19 @@ func (f *Feature) send(ctx context.Context, peerID string, batch []pair) (postpo
 }
 
 // serveUpdate accepts updates only for the calling peer's own rooms.
-func (f *Feature) serveUpdate(ctx context.Context, from peers.Peer, request []byte) ([]byte, error) {
-	var updates []update
-	if err := json.Unmarshal(request, &updates); err != nil || len(updates) > state.MaxChanges {
-		return nil, fault.New(fault.BadRequest, methodUpdate, from.Name, "malformed request")
+func (f *Feature) serveUpdate(ctx context.Context, from peers.Peer, updates []update) ([]string, error) {
+	if len(updates) > state.MaxChanges {
+		return nil, fault.New(fault.BadRequest, string(methodUpdate), from.Name, "malformed request")
 	}
 	var accepted []update
 	var later []string
 	for _, u := range updates {
 		if !user.IsAccountJID(u.User) || !user.IsAccountJID(u.Room) {
-			return nil, fault.New(fault.BadRequest, methodUpdate, from.Name, "malformed JID")
+			return nil, fault.New(fault.BadRequest, string(methodUpdate), from.Name, "malformed JID")
 		}
 		room := jid.MustParse(u.Room)
 		if !f.r.IsPeerService(room) || f.routes.PeerID(room) != from.ID {
-			return nil, fault.New(fault.Forbidden, methodUpdate, u.Room, "the room "+u.Room+" is not routed to the calling cluster")
+			return nil, fault.New(fault.Forbidden, string(methodUpdate), u.Room, "the room "+u.Room+" is not routed to the calling cluster")
 		}
 		if f.settled(u.User) && !f.mesh.Withheld(from.ID, jid.MustParse(u.User)) {
 			accepted = append(accepted, u)
@@ -103,5 +97,5 @@ func (f *Feature) serveUpdate(ctx context.Context, from peers.Peer, request []by
 	if err := f.apply(ctx, accepted, true); err != nil {
 		return nil, err
 	}
-	return json.Marshal(later)
+	return later, nil
 }

@@ -20,21 +20,23 @@ import (
 // are not persisted: the next message makes up for a lost one.
 
 const (
-	methodRooms   = "push.rooms" // to a peer, and from there to each of its nodes
 	reportTimeout = 10 * time.Second
 	maxReport     = 256 << 10 // bytes after which a call takes no further message
 	maxBacklog    = 8 << 20   // bytes queued for one peer; further messages are not reported
 )
 
-// callRooms passes a peer's request on unchanged, so that the fields of a later release reach the nodes that know them.
-const callRooms rpc.Node[[]byte, rpc.None] = methodRooms
+// Reports go to a peer, and from there to each of its nodes. They are passed on as encoded, so that the fields of a later
+// release reach the nodes that know them.
+const (
+	methodRooms rpc.Peer[[]byte, rpc.None] = "push.rooms"
+	callRooms   rpc.Node[[]byte, rpc.None] = "push.rooms"
+)
 
 // Peers is the link to peer clusters.
 type Peers interface {
+	rpc.PeerLink
 	// PeerID returns the peer that a JID is routed to; "" if there is none.
 	PeerID(j jid.JID) string
-	Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error)
-	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
 	// MapStanza replaces this cluster's service domains by their aliases if outward is set.
 	MapStanza(p *stanza.Packet, outward bool) *stanza.Packet
 	// Go runs fn on a goroutine that the router's stop cancels and waits for.
@@ -70,7 +72,7 @@ type backlog struct {
 
 func (f *Feature) setupPeers(reg *router.Registry) {
 	f.backlogs.all = map[string]*backlog{}
-	f.peers.Handle(methodRooms, f.takeReports)
+	methodRooms.Handle(f.peers, f.takeReports)
 	reg.OnCallNode(callRooms, f.notifyReported)
 }
 
@@ -129,7 +131,7 @@ func (f *Feature) sendReports(ctx context.Context, peerID string) {
 	for batch := f.backlogs.take(peerID); batch != nil; batch = f.backlogs.take(peerID) {
 		body, _ := json.Marshal(batch) // valid JSON already
 		call, cancel := context.WithTimeout(ctx, reportTimeout)
-		_, err := f.peers.Call(call, peerID, methodRooms, body)
+		_, err := methodRooms.Call(call, f.peers, peerID, body)
 		cancel()
 		if err != nil {
 			f.refused.Add(uint64(len(batch)))
@@ -143,26 +145,26 @@ func decodeReports(body []byte) (all []report, err error) {
 		all[i].p, err = stanza.ParsePacket(all[i].XML)
 	}
 	if err != nil {
-		return nil, &fault.Error{Code: fault.BadRequest, Op: methodRooms, Text: "malformed room messages", Err: err}
+		return nil, &fault.Error{Code: fault.BadRequest, Op: string(methodRooms), Text: "malformed room messages", Err: err}
 	}
 	return all, nil
 }
 
 // takeReports passes a peer's reports about its own rooms to all nodes.
-func (f *Feature) takeReports(ctx context.Context, peerID string, body []byte) ([]byte, error) {
+func (f *Feature) takeReports(ctx context.Context, peerID string, body []byte) (none rpc.None, _ error) {
 	all, err := decodeReports(body)
 	if err != nil {
-		return nil, err
+		return none, err
 	}
 	for _, r := range all {
 		if !f.r.IsPeerService(r.p.From) || f.peers.PeerID(r.p.From) != peerID {
-			return nil, fault.New(fault.Forbidden, methodRooms, r.p.From.String(), "a peer cluster's push notification request was refused: the room does not belong to the sending cluster")
+			return none, fault.New(fault.Forbidden, string(methodRooms), r.p.From.String(), "a peer cluster's push notification request was refused: the room does not belong to the sending cluster")
 		}
 	}
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
 	f.r.CallNodes(ctx, callRooms, body)
-	return nil, nil
+	return none, nil
 }
 
 func (f *Feature) notifyReported(body []byte) rpc.None {

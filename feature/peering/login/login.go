@@ -11,7 +11,6 @@ import (
 	"bytes"
 	"context"
 	"crypto/sha256"
-	"encoding/json"
 	"net/url"
 	"slices"
 	"sync"
@@ -26,16 +25,19 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/router"
 )
 
 const (
-	methodVerify = "login.verify"
-	methodLocate = "login.locate"
+	methodVerify loginMethod = "login.verify"
+	methodLocate loginMethod = "login.locate"
 
 	callTimeout = 10 * time.Second // two calls fit into the default c2s.login_timeout
 	maxCalls    = 16               // concurrent calls to one peer: unauthenticated clients get at most half of the link's
 )
+
+type loginMethod = rpc.Peer[request, sasl.Response]
 
 // request is the body of both calls. methodLocate uses only the login's user.
 type request struct {
@@ -65,9 +67,9 @@ func (*Feature) Name() string { return "peer-login" }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()
-	for _, method := range []string{methodVerify, methodLocate} {
-		f.peers.Handle(method, func(ctx context.Context, from peering.Peer, body []byte) ([]byte, error) {
-			return f.serve(ctx, method, from, body)
+	for _, method := range []loginMethod{methodVerify, methodLocate} {
+		method.Handle(f.peers, func(ctx context.Context, from peering.Peer, q request) (sasl.Response, error) {
+			return f.serve(ctx, method, from, q)
 		})
 	}
 	return nil
@@ -104,16 +106,16 @@ func (f *Feature) Forward(ctx context.Context, peerID string, login sasl.Forward
 func (f *Feature) Locate(ctx context.Context, who jid.JID) (*sasl.Redirect, error) {
 	home, ok := f.peers.HomeOf(who)
 	if !ok {
-		return nil, fault.New(fault.NotFound, methodLocate, who.String(), "no peer cluster has the account")
+		return nil, fault.New(fault.NotFound, string(methodLocate), who.String(), "no peer cluster has the account")
 	}
 	r, err := f.call(ctx, home.ID, methodLocate, sasl.Forwarded{User: who.String()})
 	if err == nil && r.Redirect == nil {
-		err = fault.New(fault.Unavailable, methodLocate, who.String(), "the account has left peer "+home.Name+": that cluster may have just moved or deleted it; try again shortly")
+		err = fault.New(fault.Unavailable, string(methodLocate), who.String(), "the account has left peer "+home.Name+": that cluster may have just moved or deleted it; try again shortly")
 	}
 	return r.Redirect, err
 }
 
-func (f *Feature) call(ctx context.Context, peerID, method string, login sasl.Forwarded) (r sasl.Response, err error) {
+func (f *Feature) call(ctx context.Context, peerID string, method loginMethod, login sasl.Forwarded) (r sasl.Response, err error) {
 	ctx, cancel := context.WithTimeout(ctx, callTimeout)
 	defer cancel()
 	stored, _ := f.slots.LoadOrStore(peerID, make(chan struct{}, maxCalls))
@@ -122,35 +124,28 @@ func (f *Feature) call(ctx context.Context, peerID, method string, login sasl.Fo
 	case slots <- struct{}{}:
 		defer func() { <-slots }()
 	case <-ctx.Done():
-		return r, fault.New(fault.Overloaded, method, login.User, "too many logins are waiting for a peer cluster; try again shortly")
+		return r, fault.New(fault.Overloaded, string(method), login.User, "too many logins are waiting for a peer cluster; try again shortly")
 	}
-	body, _ := json.Marshal(request{login, f.webHost()}) // strings and bytes always can be
-	if body, err = f.peers.Call(ctx, peerID, method, body); err != nil {
-		return r, err
-	}
-	err = json.Unmarshal(body, &r)
-	return r, err
+	return method.Call(ctx, f.peers, peerID, request{login, f.webHost()})
 }
 
-func (f *Feature) serve(ctx context.Context, method string, from peering.Peer, body []byte) ([]byte, error) {
-	var q request
-	malformed := json.Unmarshal(body, &q)
+func (f *Feature) serve(ctx context.Context, method loginMethod, from peering.Peer, q request) (none sasl.Response, _ error) {
 	who, err := jid.Parse(q.Login.User)
 	service := f.auth.Load()
 	switch {
-	case malformed != nil || err != nil || who.Local == "" || who.Resource != "":
-		return nil, fault.New(fault.BadRequest, method, "", "a peer cluster sent a malformed forwarded login request; check that both clusters run compatible releases")
+	case err != nil || who.Local == "" || who.Resource != "":
+		return none, fault.New(fault.BadRequest, string(method), "", "a peer cluster sent a malformed forwarded login request; check that both clusters run compatible releases")
 	case !slices.Contains(from.Domains, who.Domain):
-		return nil, fault.New(fault.Forbidden, method, who.String(), "the clusters do not share the IM domain "+who.Domain)
+		return none, fault.New(fault.Forbidden, string(method), who.String(), "the clusters do not share the IM domain "+who.Domain)
 	case service == nil:
-		return nil, fault.New(fault.Unavailable, method, who.String(), "the peer's node is starting; try again shortly")
+		return none, fault.New(fault.Unavailable, string(method), who.String(), "the peer's node is starting; try again shortly")
 	}
 	step := sasl.Step{Done: user.Exists(f.router.State(), who.String())}
 	if method == methodVerify {
 		step = service.VerifyForwarded(ctx, who, q.Login)
 	}
 	if !step.Done {
-		return json.Marshal(sasl.Response{Challenge: step.Data, Failure: step.Failure, Text: step.Text, Reason: step.Reason, DelayMS: step.Delay.Milliseconds()})
+		return sasl.Response{Challenge: step.Data, Failure: step.Failure, Text: step.Text, Reason: step.Reason, DelayMS: step.Delay.Milliseconds()}, nil
 	}
 	n := f.nodeFor(who)
 	to := &sasl.Redirect{Cluster: f.peers.Self().Name, StartTLS: n.Addrs[cluster.ClientListener], DirectTLS: n.Addrs[cluster.DirectListener],
@@ -161,7 +156,7 @@ func (f *Feature) serve(ctx context.Context, method string, from peering.Peer, b
 	if host := f.webHost(); host != "" && host != q.WebHost { // a name that both clusters share may lead back
 		to.HTTPS = host
 	}
-	return json.Marshal(sasl.Response{Redirect: to})
+	return sasl.Response{Redirect: to}, nil
 }
 
 // nodeFor returns the node that serves a user, or this node if there is none.

@@ -96,7 +96,7 @@ func (f *Feature) awaitBacklogs(ctx context.Context, peerID, sender string, wait
 		case left == 0:
 			return nil
 		case !f.mesh.Reachable(peerID):
-			return fault.New(fault.Unavailable, methodRenames, peerID, "the peer cluster is unreachable; check the connection with muster status peer")
+			return fault.New(fault.Unavailable, string(methodRenames), peerID, "the peer cluster is unreachable; check the connection with muster status peer")
 		case time.Since(advanced) > queuePatience:
 			f.r.Logger().Warn("peer_queue_abandoned", "peer", peerID, "sender", sender, "stanzas", left)
 			return nil

@@ -41,7 +41,7 @@ func (o *outward) confirm(ctx context.Context) error {
 		return nil
 	}
 
-	err := o.f.call(ctx, o.move.Peer, methodCompare, rosterPairs{Position: o.cursor}, &comparison{})
+	_, err := o.f.call(ctx, o.move.Peer, methodCompare, rosterPairs{Position: o.cursor})
 	if err == nil {
 		return nil
 	}

@@ -87,7 +87,7 @@ func (f *Feature) copyOffline(ctx context.Context, m *state.Move, limit uint64) 
 		if len(batch.Offline) == 0 {
 			return nil
 		}
-		if err := f.call(ctx, m.Peer, methodMessages, batch, nil); err != nil {
+		if err := f.submit(ctx, m.Peer, methodMessages, batch); err != nil {
 			return err
 		}
 		if err := f.update(ctx, m, func(m *state.Move) { m.Forwarded, m.Messages = last, m.Messages+uint64(len(batch.Offline)) }); err != nil {
@@ -124,7 +124,7 @@ func (f *Feature) copyArchive(ctx context.Context, m *state.Move, limit uint64) 
 			}
 		}
 		if n := len(batch.Archived); n > 0 {
-			if err := f.call(ctx, m.Peer, methodMessages, batch, nil); err != nil {
+			if err := f.submit(ctx, m.Peer, methodMessages, batch); err != nil {
 				return false, err
 			}
 			if err := f.update(ctx, m, func(m *state.Move) { m.Archived, m.Messages, m.Problem = batch.Archived[n-1].ID, m.Messages+fresh, "" }); err != nil {
@@ -175,7 +175,7 @@ func (f *Feature) takeMessages(ctx context.Context, from peering.Peer, in *messa
 	case err != nil:
 		return nothing{}, err
 	case len(in.Offline)+len(in.Archived) > batchMessages, len(in.Transfers) > batchTransfers:
-		return nothing{}, fault.New(fault.TooLarge, methodMessages, m.User, "the peer cluster sent more messages in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
+		return nothing{}, fault.New(fault.TooLarge, string(methodMessages), m.User, "the peer cluster sent more messages in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
 	case len(in.Offline) > 0 && !user.Exists(r, m.User):
 		return nothing{}, errNoAccount(m)
 	}
@@ -190,7 +190,7 @@ func (f *Feature) takeMessages(ctx context.Context, from peering.Peer, in *messa
 			if i < len(in.Offline) && err == nil {
 				continue // a subscription stanza, whose effect is in the roster
 			}
-			return nothing{}, fault.New(fault.BadRequest, methodMessages, m.User, "the user's move failed, because the source cluster sent a malformed message stanza; check that both clusters run compatible releases")
+			return nothing{}, fault.New(fault.BadRequest, string(methodMessages), m.User, "the user's move failed, because the source cluster sent a malformed message stanza; check that both clusters run compatible releases")
 		}
 		if p = f.aliases.MapStanza(p, false); i < len(in.Offline) {
 			entries = append(entries, preserve.OfflineEntry(held, offlinePut(m, p, stored)))

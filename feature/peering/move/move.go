@@ -11,7 +11,6 @@ package move
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -24,6 +23,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/rpc"
 	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
@@ -189,44 +189,28 @@ func (f *Feature) propose(ctx context.Context, entries ...*log.Entry) error {
 	return f.r.Propose(ctx, entries...)
 }
 
-// call runs a method on a peer. out may be nil.
-func (f *Feature) call(ctx context.Context, peerID, method string, in, out any) error {
+// call runs a method on a peer, and fails at once if that is not reachable.
+func (f *Feature) call[In, Out any](ctx context.Context, peerID string, method rpc.Peer[In, Out], in In) (out Out, err error) {
 	if peer, ok := f.mesh.PeerByID(peerID); !ok || !f.mesh.Reachable(peerID) {
-		return fault.New(fault.Unavailable, method, peer.Name, "the peer "+peer.Name+" is not reachable; see muster status peer")
+		return out, fault.New(fault.Unavailable, string(method), peer.Name, "the peer "+peer.Name+" is not reachable; see muster status peer")
 	}
-	body, err := json.Marshal(in)
-	if err != nil {
-		return err
-	}
-	if body, err = f.mesh.Call(ctx, peerID, method, body); err != nil || out == nil {
-		return err
-	}
-	return decode(method, body, out)
+	return method.Call(ctx, f.mesh, peerID, in)
+}
+
+// submit is call for a method without a result.
+func (f *Feature) submit[In any](ctx context.Context, peerID string, method rpc.Peer[In, nothing], in In) error {
+	_, err := f.call(ctx, peerID, method, in)
+	return err
 }
 
 // serve registers a method. Its handler reads a state that includes everything committed before the call.
-func serve[In, Out any](f *Feature, method string, h func(context.Context, peering.Peer, *In) (Out, error)) {
-	f.mesh.Handle(method, func(ctx context.Context, from peering.Peer, body []byte) ([]byte, error) {
-		in := new(In)
-		if err := decode(method, body, in); err != nil {
-			return nil, err
-		}
+func serve[In, Out any](f *Feature, method rpc.Peer[In, Out], h func(context.Context, peering.Peer, *In) (Out, error)) {
+	method.Handle(f.mesh, func(ctx context.Context, from peering.Peer, in In) (out Out, err error) {
 		if barrier := f.r.Executor().Barrier; barrier != nil {
 			if err := barrier(ctx); err != nil {
-				return nil, err
+				return out, err
 			}
 		}
-		out, err := h(operation.As(ctx, operation.Caller{Name: "peer " + from.Name, Surface: "system"}), from, in)
-		if err != nil {
-			return nil, err
-		}
-		return json.Marshal(out)
+		return h(operation.As(ctx, operation.Caller{Name: "peer " + from.Name, Surface: "system"}), from, &in)
 	})
-}
-
-func decode(method string, body []byte, v any) error {
-	if err := json.Unmarshal(body, v); err != nil {
-		return &fault.Error{Code: fault.BadRequest, Op: method, Text: "malformed peering message", Err: err}
-	}
-	return nil
 }

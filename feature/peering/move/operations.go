@@ -141,7 +141,7 @@ func (f *Feature) start(ctx context.Context, in *Request) (*Result, error) {
 func (f *Feature) askConsent(ctx context.Context, peerID string) error {
 	ctx, cancel := context.WithTimeout(ctx, consentWait)
 	defer cancel()
-	if err := f.call(ctx, peerID, methodConsent, nothing{}, nil); fault.Is(err, fault.Forbidden) {
+	if err := f.submit(ctx, peerID, methodConsent, nothing{}); fault.Is(err, fault.Forbidden) {
 		return fault.New(fault.NotAllowed, "user.move", "", fault.Public(err)+"; no move was started")
 	}
 	return nil

@@ -9,6 +9,7 @@ import (
 	"muster/feature/peering/move/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/log"
 )
 
@@ -29,20 +30,21 @@ func (f *Feature) copyProfile(ctx context.Context, m *state.Move) error {
 		}
 
 		out := profilePart{refOf(m), xml}
-		if after = next; after == "" {
+		after = next
+		if after == "" {
 			if err := f.sendValues(ctx, mapping, methodProfile, out, true); err != nil {
 				return err
 			}
 			return mapping.confirm(ctx)
 		}
-		if err := f.call(ctx, m.Peer, methodProfile, out, nil); err != nil {
+		if err := f.submit(ctx, m.Peer, methodProfile, withValues{profilePart: out}); err != nil {
 			return err
 		}
 	}
 }
 
 // sendValues sends the fields of head and of the declared values as one object. A peer ignores fields that it does not know.
-func (f *Feature) sendValues(ctx context.Context, mapping *outward, method string, head any, last bool) error {
+func (f *Feature) sendValues(ctx context.Context, mapping *outward, method rpc.Peer[withValues, nothing], head any, last bool) error {
 	m, objects := mapping.move, []any{head}
 	for _, k := range f.accounts.Kinds() {
 		if k.Value != nil && k.Last == last {
@@ -57,7 +59,7 @@ func (f *Feature) sendValues(ctx context.Context, mapping *outward, method strin
 			return err
 		}
 	}
-	return f.call(ctx, m.Peer, method, fields, nil)
+	return f.submit(ctx, m.Peer, method, withValues{object: rpc.Encode(fields)})
 }
 
 func (f *Feature) takeSettings(ctx context.Context, m *state.Move, in *withValues) error {

@@ -7,23 +7,24 @@ import (
 
 	roster "muster/feature/contacts/roster/state"
 	"muster/fsm/user"
+	"muster/internal/rpc"
 	"muster/router/stanza"
 )
 
 // The calls between two clusters, with JSON bodies. Each can be repeated. The fault Gone means that the callee has no such move.
 const (
-	methodConsent  = "move.consent"   // nothing; Forbidden unless the caller may move users there
-	methodOffer    = "move.offer"     // offer: reserve the JID
-	methodMessages = "move.messages"  // messageBatch; also from the target, after a cancellation
-	methodAccount  = "move.account"   // accountData: create or update the locked account
-	methodSettings = "move.settings"  // withValues
-	methodProfile  = "move.profile"   // profilePart
-	methodConfirm  = "move.confirm"   // ref: everything was sent
-	methodFinish   = "move.finish"    // ref: the source has no account any more, so unlock
-	methodQuery    = "move.query"     // ref → outcome; from the target
-	methodKnows    = "move.knows"     // route → bool; to a third cluster
-	methodRenames  = "user.renames"   // renameBatch → the position up to which the callee has applied them
-	methodCompare  = "roster.compare" // rosterPairs → comparison
+	methodConsent  rpc.Peer[nothing, nothing]        = "move.consent"  // Forbidden unless the caller may move users there
+	methodOffer    rpc.Peer[offer, nothing]          = "move.offer"    // reserve the JID
+	methodMessages rpc.Peer[messageBatch, nothing]   = "move.messages" // also from the target, after a cancellation
+	methodAccount  rpc.Peer[accountData, nothing]    = "move.account"  // create or update the locked account
+	methodSettings rpc.Peer[withValues, nothing]     = "move.settings"
+	methodProfile  rpc.Peer[withValues, nothing]     = "move.profile"
+	methodConfirm  rpc.Peer[ref, nothing]            = "move.confirm" // everything was sent
+	methodFinish   rpc.Peer[ref, nothing]            = "move.finish"  // the source has no account any more, so unlock
+	methodQuery    rpc.Peer[ref, outcome]            = "move.query"   // from the target
+	methodKnows    rpc.Peer[route, bool]             = "move.knows"   // to a third cluster
+	methodRenames  rpc.Peer[renameBatch, uint64]     = "user.renames" // returns the position up to which the callee has applied them
+	methodCompare  rpc.Peer[rosterPairs, comparison] = "roster.compare"
 )
 
 // ref identifies a move.
@@ -52,10 +53,18 @@ type profilePart struct {
 	XML string
 }
 
-// withValues is a received profilePart, or a ref with the fields of the other values (package userdata).
+// withValues is a profilePart, or a ref with the fields of the other values (package userdata).
 type withValues struct {
 	profilePart
-	object []byte
+	object []byte // the encoded whole; nil: only the profilePart
+}
+
+// MarshalJSON implements json.Marshaler.
+func (v withValues) MarshalJSON() ([]byte, error) {
+	if v.object != nil {
+		return v.object, nil
+	}
+	return json.Marshal(v.profilePart)
 }
 
 // UnmarshalJSON implements json.Unmarshaler.

@@ -99,12 +99,12 @@ func (f *Feature) lastListedBy(peerID string, j jid.JID) bool {
 
 func (f *Feature) reconcilePairs(ctx context.Context, peerID string, pairs []rosterPair) error {
 	r := f.r.State()
-	var reply comparison
-	if err := f.call(ctx, peerID, methodCompare, rosterPairs{user.RenameCursor(r, peerID), pairs}, &reply); err != nil {
+	reply, err := f.call(ctx, peerID, methodCompare, rosterPairs{user.RenameCursor(r, peerID), pairs})
+	if err != nil {
 		return err
 	}
 	if len(reply.Missing) != len(pairs) {
-		return fault.New(fault.BadRequest, methodCompare, peerID, "the peer cluster sent a malformed peering message; check that both clusters run compatible releases")
+		return fault.New(fault.BadRequest, string(methodCompare), peerID, "the peer cluster sent a malformed peering message; check that both clusters run compatible releases")
 	}
 	if err := f.checkJournalApplied(peerID, reply.Position); err != nil {
 		return err
@@ -136,12 +136,12 @@ func (f *Feature) reconcilePairs(ctx context.Context, peerID string, pairs []ros
 func (f *Feature) compare(_ context.Context, from peering.Peer, in *rosterPairs) (comparison, error) {
 	r := f.r.State()
 	if len(in.Pairs) > batchPairs {
-		return comparison{}, fault.New(fault.TooLarge, methodCompare, from.Name, "the peer cluster sent more subscriptions in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
+		return comparison{}, fault.New(fault.TooLarge, string(methodCompare), from.Name, "the peer cluster sent more subscriptions in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
 	}
 	out := comparison{user.RenameCursor(r, from.ID), make([]roster.Sub, len(in.Pairs))}
 	for i, pair := range in.Pairs {
 		if !user.IsAccountJID(pair.User) || !user.IsAccountJID(pair.Contact) {
-			return comparison{}, fault.New(fault.BadRequest, methodCompare, from.Name, "the user must be a normalized JID of the form name@domain")
+			return comparison{}, fault.New(fault.BadRequest, string(methodCompare), from.Name, "the user must be a normalized JID of the form name@domain")
 		}
 		theirs := jid.MustParse(pair.User)
 		item, _ := roster.Get(r, jid.MustParse(pair.Contact), theirs)
@@ -165,5 +165,5 @@ func (f *Feature) checkJournalApplied(peerID string, position uint64) error {
 		return nil
 	}
 	f.renamed.Send()
-	return fault.New(fault.Unavailable, methodCompare, peerID, "subscriptions cannot be compared until the cluster "+f.mesh.Self().Name+" has delivered its renames and deletions of users; check muster status peer there")
+	return fault.New(fault.Unavailable, string(methodCompare), peerID, "subscriptions cannot be compared until the cluster "+f.mesh.Self().Name+" has delivered its renames and deletions of users; check muster status peer there")
 }

@@ -52,7 +52,8 @@ func (f *Feature) allConfirmed(peerID string) bool {
 // sendJournal returns the position that the peer has reached, and whether it has postponed the rest. A peer paces a
 // bulk rename that way, so postponing is a failure only if the peer has applied nothing.
 func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint64, more bool, err error) {
-	if err := f.call(ctx, peerID, methodRenames, renameBatch{}, &position); err != nil {
+	position, err = f.call(ctx, peerID, methodRenames, renameBatch{})
+	if err != nil {
 		return 0, false, err
 	}
 	for start := position; ; {
@@ -65,11 +66,15 @@ func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint
 			return position, err == nil, err
 		}
 		renames = renames[:ready]
-		switch err := f.call(ctx, peerID, methodRenames, renameBatch{Renames: renames}, &position); {
-		case err != nil:
+		reached, err := f.call(ctx, peerID, methodRenames, renameBatch{Renames: renames})
+		if err != nil {
 			return position, false, err
+		}
+
+		position = reached
+		switch {
 		case position <= start:
-			return position, false, fault.New(fault.Unavailable, methodRenames, peerID,
+			return position, false, fault.New(fault.Unavailable, string(methodRenames), peerID,
 				"the peer cluster has not applied a user's rename or deletion yet, so its rosters still list the old JID; check muster job list and muster move status there")
 		case position < renames[len(renames)-1].Position:
 			return position, true, nil
@@ -81,13 +86,13 @@ func (f *Feature) sendJournal(ctx context.Context, peerID string) (position uint
 func (f *Feature) takeRenames(ctx context.Context, from peering.Peer, in *renameBatch) (uint64, error) {
 	r := f.r.State()
 	if len(in.Renames) > batchRenames {
-		return 0, fault.New(fault.TooLarge, methodRenames, from.Name, "the peer cluster sent more renames in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
+		return 0, fault.New(fault.TooLarge, string(methodRenames), from.Name, "the peer cluster sent more renames in one request than the protocol allows, so it was rejected; check that both clusters run compatible releases")
 	}
 	var renames []user.RemoteRename
 	synced := map[string]bool{from.ID: true}
 	for _, one := range in.Renames {
 		if !user.IsAccountJID(one.From) || one.To != "" && !user.IsAccountJID(one.To) {
-			return 0, fault.New(fault.BadRequest, methodRenames, from.Name, "the user must be a normalized JID of the form name@domain")
+			return 0, fault.New(fault.BadRequest, string(methodRenames), from.Name, "the user must be a normalized JID of the form name@domain")
 		}
 		old, next := jid.MustParse(one.From), jid.MustParse(cmp.Or(one.To, one.From))
 		if one.To != "" && !slices.Contains(from.Domains, next.Domain) && time.Since(time.Unix(0, int64(one.Position))) < domainWait {

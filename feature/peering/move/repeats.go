@@ -39,7 +39,7 @@ func (f *Feature) copyTransfers(ctx context.Context, m *state.Move) error {
 	}
 
 	for part := range slices.Chunk(ids, batchTransfers) {
-		if err := f.call(ctx, m.Peer, methodMessages, messageBatch{ref: refOf(m), Transfers: part}, nil); err != nil {
+		if err := f.submit(ctx, m.Peer, methodMessages, messageBatch{ref: refOf(m), Transfers: part}); err != nil {
 			return err
 		}
 	}

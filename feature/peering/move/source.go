@@ -90,7 +90,7 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 		if peers.Confirmable(f.r.State(), m.Peer, math.MaxUint64) { // the target would take a renamed user for a duplicate of the moved account
 			return fault.New(fault.Unavailable, "move.copy", m.User, "the cluster "+m.PeerName+" has not confirmed all renames and deletions yet; see muster status peer")
 		}
-		if err := f.call(ctx, m.Peer, methodOffer, offered, nil); err != nil {
+		if err := f.submit(ctx, m.Peer, methodOffer, offered); err != nil {
 			return err
 		}
 		if err := f.enter(ctx, m, state.Copying, ""); err != nil {
@@ -104,7 +104,7 @@ func (f *Feature) copyAndDepart(ctx context.Context, m *state.Move) error {
 		if err := f.checkSent(m.User); err != nil {
 			return err
 		}
-		if err := f.call(ctx, m.Peer, methodOffer, offered, nil); err != nil { // lock only if the target is ready
+		if err := f.submit(ctx, m.Peer, methodOffer, offered); err != nil { // lock only if the target is ready
 			return err
 		}
 		sessions := f.sessionsOf(m.User)
@@ -158,7 +158,7 @@ func (f *Feature) handOver(ctx context.Context, m *state.Move) error {
 	}
 
 	roster, unchanged := f.rosters.Snapshot(r, who)
-	if err := f.call(ctx, m.Peer, methodAccount, accountData{refOf(m), f.accounts.Portable(u), roster, peers.Identity(r, m.User)}, nil); err != nil {
+	if err := f.submit(ctx, m.Peer, methodAccount, accountData{refOf(m), f.accounts.Portable(u), roster, peers.Identity(r, m.User)}); err != nil {
 		return err
 	}
 	if !m.Complete {
@@ -172,7 +172,7 @@ func (f *Feature) handOver(ctx context.Context, m *state.Move) error {
 	if err := f.awaitRoutes(ctx, m); err != nil {
 		return err
 	}
-	if err := f.call(ctx, m.Peer, methodConfirm, refOf(m), nil); err != nil {
+	if err := f.submit(ctx, m.Peer, methodConfirm, refOf(m)); err != nil {
 		return err
 	}
 	if err := f.update(ctx, m, func(m *state.Move) { m.Complete, m.Problem = true, "" }); err != nil {
@@ -199,7 +199,10 @@ func (f *Feature) awaitRoutes(ctx context.Context, m *state.Move) error {
 			continue
 		}
 		others.Go(func() {
-			for knows := false; f.call(ctx, p.ID, methodKnows, route{m.User, m.Peer}, &knows) == nil && !knows; {
+			for {
+				if knows, err := f.call(ctx, p.ID, methodKnows, route{m.User, m.Peer}); knows || err != nil {
+					return
+				}
 				_ = pause.For(ctx, routePoll)
 			}
 		})
@@ -244,7 +247,7 @@ func (f *Feature) finish(ctx context.Context, m *state.Move) error {
 	if err := f.copyTransfers(ctx, m); err != nil {
 		return err
 	}
-	return f.call(ctx, m.Peer, methodFinish, refOf(m), nil)
+	return f.submit(ctx, m.Peer, methodFinish, refOf(m))
 }
 
 func (f *Feature) query(_ context.Context, from peering.Peer, in *ref) (outcome, error) {

@@ -176,7 +176,8 @@ func (f *Feature) watch(ctx context.Context, m *state.Move) error {
 	}
 	source := outcome{Problem: "the peer " + m.PeerName + " was removed"}
 	if peers.Peer(f.r.State(), m.Peer) != nil {
-		if err := f.call(ctx, m.Peer, methodQuery, refOf(m), &source); err != nil {
+		var err error
+		if source, err = f.call(ctx, m.Peer, methodQuery, refOf(m)); err != nil {
 			return err
 		}
 	}

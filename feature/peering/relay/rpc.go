@@ -8,7 +8,7 @@ import (
 	"muster/feature/peering"
 )
 
-// Handle registers the handler of a call from peers.
+// Handle implements rpc.PeerLink.
 func (f *Feature) Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error)) {
 	f.mesh.Handle(method, func(ctx context.Context, from peering.Peer, req []byte) ([]byte, error) { return h(ctx, from.ID, req) })
 }
@@ -24,26 +24,13 @@ func (f *Feature) PeerName(peerID string) string {
 	return cmp.Or(peer.Name, peerID)
 }
 
-// Call calls one peer.
+// Call implements rpc.PeerLink.
 func (f *Feature) Call(ctx context.Context, peerID, method string, req []byte) ([]byte, error) {
 	return f.mesh.Call(ctx, peerID, method, req)
 }
 
-// CallAll calls all peers at once and passes their answers to take, one at a time, until it returns false or ctx ends.
-// It reports whether every peer has answered. Peers to which this node has no stream are not waited for.
-func (f *Feature) CallAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) (more bool)) (complete bool) {
-	complete, _ = f.callAll(ctx, method, req, take)
-	return complete
-}
-
-// QueryAll is like CallAll, but returns the IM domains of the peers that failed to answer.
-// A peer whose release lacks the method has not failed.
-func (f *Feature) QueryAll(ctx context.Context, method string, req []byte, take func(peerID string, answer []byte) (more bool)) (unreachable []string) {
-	_, unreachable = f.callAll(ctx, method, req, take)
-	return unreachable
-}
-
-func (f *Feature) callAll(ctx context.Context, method string, req []byte, take func(string, []byte) bool) (complete bool, unreachable []string) {
+// CallAll implements rpc.PeerLink. Peers to which this node has no stream are not waited for.
+func (f *Feature) CallAll(ctx context.Context, method string, req []byte, take func(string, []byte) bool) (complete bool, unreachable []string) {
 	peers := f.mesh.Peers()
 	if len(peers) == 0 {
 		return true, nil
@@ -68,7 +55,8 @@ func (f *Feature) callAll(ctx context.Context, method string, req []byte, take f
 			if !reached[p.ID] {
 				return
 			}
-			if answered++; !take(p.ID, answer) {
+			answered++
+			if !take(p.ID, answer) {
 				cancel()
 			}
 		})

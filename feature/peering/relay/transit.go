@@ -46,7 +46,7 @@ func (f *Feature) SendVia(peerID string, p *stanza.Packet, id router.Transfer, d
 	f.linkTo(peer).send(f.outward(p), id, 0, done)
 }
 
-// CallHome calls the home cluster of a peer's user.
+// CallHome implements rpc.PeerLink.
 func (f *Feature) CallHome(ctx context.Context, who jid.JID, method string, req []byte) ([]byte, error) {
 	peer, ok := f.mesh.HomeOf(who)
 	if !ok {

@@ -2,13 +2,13 @@ package calls
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
 
 	"muster/feature/telephony/calls/state"
 	"muster/internal/fault"
 	"muster/internal/jid"
+	"muster/internal/rpc"
 	"muster/log"
 )
 
@@ -16,21 +16,21 @@ import (
 // the other party's cluster has confirmed its end.
 
 const (
-	methodEnded = "calls.ended"
+	methodEnded rpc.Peer[[]endedCall, rpc.None] = "calls.ended"
+
 	maxReported = 256 // calls per peer and round
 )
 
 // Peers is the link to the peer clusters. Its methods are documented in feature/peering/relay.
 type Peers interface {
-	Handle(method string, h func(ctx context.Context, peerID string, req []byte) ([]byte, error))
-	CallHome(ctx context.Context, who jid.JID, method string, req []byte) ([]byte, error)
+	rpc.PeerLink
 	Owns(peerID string, j jid.JID) bool
 }
 
 // UsePeers connects the peer clusters. Call it before Setup.
 func (f *Feature) UsePeers(p Peers) {
 	f.peers = p
-	p.Handle(methodEnded, f.serveEnded)
+	methodEnded.Handle(p, f.serveEnded)
 }
 
 type endedCall struct {
@@ -70,8 +70,7 @@ func (s *supervisor) confirmEnded(ctx context.Context, ended []*state.Call) (con
 	s.parallel(ctx, func(run func(func(context.Context))) {
 		for peer, report := range reports {
 			run(func(ctx context.Context) {
-				req, _ := json.Marshal(report) // only plain values
-				if _, err := s.peers.CallHome(ctx, users[peer], methodEnded, req); err == nil {
+				if _, err := methodEnded.CallHome(ctx, s.peers, users[peer], report); err == nil {
 					mu.Lock()
 					defer mu.Unlock()
 					confirmed = append(confirmed, calls[peer]...)
@@ -82,13 +81,12 @@ func (s *supervisor) confirmEnded(ctx context.Context, ended []*state.Call) (con
 	return confirmed
 }
 
-func (f *Feature) serveEnded(ctx context.Context, peerID string, req []byte) ([]byte, error) {
-	var report []endedCall
-	if json.Unmarshal(req, &report) != nil || len(report) > maxReported {
-		return nil, fault.New(fault.BadRequest, methodEnded, "", "internal error: another node sent an invalid list of ended calls")
+func (f *Feature) serveEnded(ctx context.Context, peerID string, report []endedCall) (none rpc.None, _ error) {
+	if len(report) > maxReported {
+		return none, fault.New(fault.BadRequest, string(methodEnded), "", "internal error: another node sent an invalid list of ended calls")
 	}
 	if !f.tracking() {
-		return nil, nil
+		return none, nil
 	}
 	var entries []*log.Entry
 	for _, e := range report {
@@ -103,5 +101,5 @@ func (f *Feature) serveEnded(ctx context.Context, peerID string, req []byte) ([]
 			}
 		}
 	}
-	return nil, f.commit(ctx, entries)
+	return none, f.commit(ctx, entries)
 }

@@ -52,3 +52,12 @@ type Edge struct {
 	// Test connects to a domain on connections of its own and reports each step. dns is federation.dns.
 	Test func(ctx context.Context, set *Set, d *Domain, dns string, report func(step, result string, took time.Duration, err error))
 }
+
+// Forwarded is an authenticated request on its way to the node or peer cluster that handles it.
+type Forwarded struct {
+	Frame   []byte  `json:"frame"`
+	User    jid.JID `json:"user"`
+	Remote  jid.JID `json:"remote"`
+	Contact string  `json:"contact"`
+	Source  string  `json:"source"`
+}
