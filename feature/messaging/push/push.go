@@ -334,7 +334,7 @@ func (f *Feature) wake(c *router.Ctx, s state.Service, at *router.Attached, n al
 	})
 }
 
-const askAsleep rpc.Node[sessionID, isAsleep] = "push.asleep"
+const askAsleep rpc.Node[sessionID, rpc.Flag] = "push.asleep"
 
 // sessionID is sent big-endian.
 type sessionID uint64
@@ -346,21 +346,6 @@ func (id *sessionID) DecodeRPC(body []byte) error {
 	return err
 }
 
-// isAsleep is sent as one byte if it is true, and otherwise as none.
-type isAsleep bool
-
-func (a *isAsleep) EncodeRPC() []byte {
-	if *a {
-		return []byte{1}
-	}
-	return nil
-}
-
-func (a *isAsleep) DecodeRPC(body []byte) error {
-	*a = len(body) > 0
-	return nil
-}
-
 // asleep reports whether a session is disconnected or inactive, or its node does not respond.
 func (f *Feature) asleep(ctx context.Context, node uint32, session uint64) bool {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
@@ -369,7 +354,7 @@ func (f *Feature) asleep(ctx context.Context, node uint32, session uint64) bool 
 	return err != nil || bool(answer)
 }
 
-func (f *Feature) asleepHere(id sessionID) isAsleep { return isAsleep(f.r.Asleep(uint64(id))) }
+func (f *Feature) asleepHere(id sessionID) rpc.Flag { return rpc.Flag(f.r.Asleep(uint64(id))) }
 
 // line is what is under way to a service of the user.
 type line struct {

@@ -23,17 +23,7 @@ var tellsRecipient = config.Bool("push.tell_recipient", false, config.Cluster,
 
 const maxForwarding = 1024 // replies in transit to other nodes; further ones are dropped, and their requests time out
 
-const askReply rpc.Node[forwarded, rpc.None] = "push.reply"
-
-// forwarded is a push service's reply, which is sent in the binary form of stanzas.
-type forwarded struct{ *stanza.Packet }
-
-func (p *forwarded) EncodeRPC() []byte { return stanza.AppendBinary(nil, p.Packet) }
-
-func (p *forwarded) DecodeRPC(body []byte) (err error) {
-	p.Packet, err = stanza.DecodeBinary(body)
-	return err
-}
+const askReply rpc.Node[stanza.Binary, rpc.None] = "push.reply"
 
 // request is a notification sent from the domain that awaits its reply.
 type request struct {
@@ -68,7 +58,7 @@ func (f *Feature) forwardReply(p *stanza.Packet) {
 		f.forwarding.Add(-1)
 		return
 	}
-	reply := forwarded{p.Clone()}
+	reply := stanza.Binary{Packet: p.Clone()}
 	go func() {
 		defer f.forwarding.Add(-1)
 		ctx, cancel := context.WithTimeout(context.Background(), askTime)
@@ -78,7 +68,7 @@ func (f *Feature) forwardReply(p *stanza.Packet) {
 }
 
 // takeReply answers askReply.
-func (f *Feature) takeReply(p forwarded) rpc.None {
+func (f *Feature) takeReply(p stanza.Binary) rpc.None {
 	if v, ok := f.requests.LoadAndDelete(p.ID); ok {
 		q := v.(request)
 		reply := p.Clone()

@@ -122,7 +122,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Schedule(router.Job{Name: "calendar", Run: f.follow, Wake: f.wake, Tables: []fsm.AnyTable{user.Table, state.Table, config.SettingTable}, OwnAlarm: true})
 	reg.OnCallNode(askWatch, f.answerWatch)
 	reg.Watch(cluster.SecretTable, func(c fsm.Change) {
-		if string(c.Key) == SecretName {
+		if cluster.SecretTable.KeyOf(c) == SecretName {
 			f.secret.Store(true)
 			f.wake.Send()
 		}

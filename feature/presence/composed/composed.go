@@ -109,7 +109,8 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnRehome(f.lookAtAll)
 	reg.OnStop(func(context.Context) { f.stopped.Store(true) })
 	reg.Watch(config.SettingTable, func(c fsm.Change) {
-		if f.lookAtAll(); bytes.Contains(c.Key, []byte(reach.AutoApprove.Name())) {
+		f.lookAtAll()
+		if config.SettingTable.KeyOf(c).Name == reach.AutoApprove.Name() {
 			f.lookAtWatched()
 		}
 	})

@@ -1,7 +1,6 @@
 package pws
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"fmt"
@@ -143,7 +142,7 @@ func (f *Feature) sessionChanged(c fsm.Change) {
 // settingChanged withdraws all publications when the service is disabled, because their applications no longer can.
 func (f *Feature) settingChanged(c fsm.Change) {
 	const enabled = "pws.enabled" // declared by the web services edge
-	if !bytes.Contains(c.Key, []byte(enabled)) {
+	if config.SettingTable.KeyOf(c).Name != enabled {
 		return
 	}
 	if value, _, _ := config.Effective(f.router.State(), enabled, 0); value != "true" {

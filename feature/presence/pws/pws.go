@@ -59,7 +59,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Subscriptions, func(c fsm.Change) { n.subscriptionChanged(state.Subscriptions.KeyOf(c), c.After == nil) })
 	reg.Watch(state.Sessions, f.sessionChanged)
 	reg.Watch(user.Table, func(c fsm.Change) {
-		if u, err := jid.Parse(string(c.Key)); err == nil {
+		if u, err := jid.Parse(user.Table.KeyOf(c)); err == nil {
 			n.contactChanged(u)
 		}
 	})

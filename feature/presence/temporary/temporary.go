@@ -70,17 +70,15 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.presence.WatchContacts(f.watcherChanged)
 	reg.OnWalls(func(router.WallChange) { f.allChanged() })
 	reg.OnReload(f.allChanged)
-	reg.Watch(user.Table, func(ch fsm.Change) { f.changed(ownerOf(ch)) })
+	reg.Watch(user.Table, func(ch fsm.Change) {
+		owner, _ := jid.Parse(user.Table.KeyOf(ch)) // validated when the row was written
+		f.changed(owner)
+	})
 	reg.Watch(blocking.Lists, func(ch fsm.Change) {
 		owner, _ := blocking.Owner(ch)
 		f.watcherChanged(owner)
 	})
 	return nil
-}
-
-func ownerOf(ch fsm.Change) jid.JID {
-	owner, _ := jid.Parse(fsm.SplitKey(ch.Key)[0]) // validated when the row was written
-	return owner
 }
 
 // subscription names a watched account. The JID's next holder has another identity, and looks offline.

@@ -180,8 +180,10 @@ func loadRoster(r fsm.Reader, user jid.JID) *rosterpb.RosterRow {
 }
 
 func collect(r fsm.Reader, user jid.JID, want func(*Item) bool) (out []Item) {
-	for key, row := range Rosters.All(r, rosterKey(user)) {
-		if i := decodeItem(mustParse(key.Contact), row); want(&i) {
+	name := rosterKey(user)
+	for key, row := range itemsByStoredKey.All(r, name) {
+		contact := mustParse(string(key[len(name)+1:]))
+		if i := decodeItem(contact, row); want(&i) {
 			out = append(out, i)
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // of all rosters, so log handlers must not call it.
 func Holders(r fsm.Reader, contacts map[jid.JID]bool) map[jid.JID][]jid.JID {
 	all := map[jid.JID][]jid.JID{}
-	for key, row := range Rosters.As[itemKey, []byte]().All(r) {
+	for key, row := range storedItems.All(r) {
 		contact := mustParse(key.Contact)
 		if contacts[contact] && decodeItem(contact, Rosters.Decode(row)).State() != (State{}) {
 			all[contact] = append(all[contact], mustParse(key.User))

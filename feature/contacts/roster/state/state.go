@@ -42,6 +42,12 @@ var (
 	removedTable = fsm.NewTable[removedKey, string]("roster.removed", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))
 )
 
+// Views of Rosters for the reads of every login and presence. They decode no more than these need.
+var (
+	itemsByStoredKey = Rosters.As[[]byte, *rosterpb.ItemRow]()
+	storedItems      = Rosters.As[itemKey, []byte]()
+)
+
 type (
 	itemKey    struct{ User, Contact string }
 	holderKey  struct{ Contact, User string } // in an index of items by contact
@@ -166,11 +172,11 @@ type Watch struct{ Watcher, Subject jid.JID }
 
 // Own returns a contact that a user's roster holds, hidden or not. See Get for what clients see.
 func Own(r fsm.Reader, user, contact jid.JID) (Item, bool) {
-	row, ok := Rosters.Get(r, keyOf(user, contact))
+	row, ok := storedItems.Get(r, keyOf(user, contact))
 	if !ok {
 		return Item{}, false
 	}
-	return decodeItem(contact.Bare(), row), true
+	return decodeItem(contact.Bare(), Rosters.Decode(row)), true
 }
 
 // Version returns the version of a user's roster; 0 if it never held anything.

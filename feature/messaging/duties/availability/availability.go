@@ -115,7 +115,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 		}
 	})
 	reg.Watch(user.Table, func(c fsm.Change) {
-		if u, err := jid.Parse(string(c.Key)); err == nil && f.isOnDuty(u) {
+		if u, err := jid.Parse(user.Table.KeyOf(c)); err == nil && f.isOnDuty(u) {
 			reload()
 			f.composed.Changed(u)
 		}

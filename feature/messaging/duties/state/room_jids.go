@@ -28,8 +28,7 @@ func OfRoom(r fsm.Reader, room jid.JID) (Duty, bool) {
 		return Duty{}, false
 	}
 
-	name, _ := r.Get(byID, idKey(id))
-	if d, ok := Get(r, string(name)); ok && d.ID == id { // a new duty can have the JID of a deleted one
+	if d, ok := Get(r, byID.Value(r, id)); ok && d.ID == id { // a new duty can have the JID of a deleted one
 		return d, true
 	}
 	return Duty{}, false

@@ -8,7 +8,6 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"slices"
 	"strconv"
 	"time"
@@ -88,8 +87,6 @@ func Find(r fsm.Reader, name string) (Duty, error) {
 	return d, nil
 }
 
-func idKey(id uint64) []byte { return binary.BigEndian.AppendUint64(nil, id) }
-
 // All returns the duties in order of JID.
 func All(r fsm.Reader) (all []Duty) {
 	for _, name := range slices.Collect(Duties.Keys(r)) {
@@ -168,7 +165,7 @@ func create(tx *fsm.Tx, body *dutiespb.Put, row *dutiespb.Row) error {
 
 	row.Id = tx.Number()
 	Duties.Put(tx, body.Jid, row)
-	tx.Put(byID, idKey(row.Id), []byte(body.Jid))
+	byID.Put(tx, row.Id, body.Jid)
 	return groups.Update{ID: Duty{ID: row.Id}.HolderGroup(), Name: "holders of " + body.Name}.Apply(tx)
 }
 
@@ -183,7 +180,7 @@ func remove(tx *fsm.Tx, body *dutiespb.Delete) error {
 
 	Duties.Delete(tx, body.Jid)
 	if tx.Version() < log.DutyParties {
-		tx.Delete(byID, idKey(d.ID))
+		byID.Delete(tx, d.ID)
 	}
 	return groups.Update{ID: d.HolderGroup(), Delete: true}.Apply(tx)
 }
