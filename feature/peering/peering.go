@@ -139,7 +139,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(user.RemoteTable, func(c fsm.Change) { f.moved(user.RemoteTable.KeyOf(c)) })
 	reg.Watch(state.UserTable, func(c fsm.Change) {
 		if c.Before != nil && c.After != nil { // other changes show in user.remote
-			f.moved(state.UserOf(c.Key))
+			f.moved(state.UserTable.KeyOf(c).JID)
 		}
 	})
 	reg.OnReload(func() {

@@ -24,7 +24,7 @@ func (f *Feature) watchFollowers(reg *router.Registry) {
 		}
 	}
 	reg.Watch(company.Followed, func(ch fsm.Change) {
-		before, after := company.DecodeView(ch.Key, ch.Before), company.DecodeView(ch.Key, ch.After)
+		before, after := company.DecodeViews(ch)
 		forget(watchedOnlyIn(before, after))
 		forget(watchedOnlyIn(after, before))
 	})

@@ -181,7 +181,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 	uploads.UseMesh(relayed)
 	rosters := roster.New()
 	userGroups := usergroups.New(blockingstate.EachWallGroup, roomstate.EachGroup, dutystate.EachGroup)
-	ldap := directory.New(peers, userGroups, directory.Dependents{Walls: []fsm.AnyTable{blockingstate.Walls, blockingstate.PeerWalls}, Push: pushstate.Services})
+	ldap := directory.New(peers, userGroups, directory.Dependents{Walls: []fsm.AnyTable{blockingstate.Walls, blockingstate.PeerWalls}, PushUsers: pushstate.Users})
 	staff.UseLDAP(ldap)
 	accounts.UseLDAPWalls(ldap.PrepareImport)
 	singleSignOn := sso.New(staff.Role, ldap)

@@ -45,6 +45,7 @@ func New(peers Peers) *Feature {
 // Name implements router.Feature.
 func (*Feature) Name() string { return "aliases" }
 
+// tables have bare JIDs as keys.
 var tables = []fsm.AnyTable{user.Table, cucm.UserTable, scheme.UserIDTable}
 
 // Setup implements router.Feature.
@@ -60,7 +61,7 @@ func (f *Feature) Changes(changes []fsm.Change) {
 	defer f.changes.Unlock()
 	for _, c := range changes {
 		if f.dirty != nil && slices.Contains(tables, c.Table) {
-			f.dirty[string(c.Key)] = true
+			f.dirty[user.Table.KeyOf(c)] = true
 		}
 	}
 }
@@ -129,8 +130,8 @@ func (f *Feature) candidates(r fsm.Reader, key string) []string {
 	dirty := f.swapDirty(map[string]bool{})
 	if dirty == nil {
 		f.holders, f.keys = map[string][]string{}, map[string][]string{}
-		for _, name := range fsm.Keys(r, user.Table, nil) {
-			f.index(r, string(name))
+		for _, name := range slices.Collect(user.Table.Keys(r)) {
+			f.index(r, name)
 		}
 	}
 	for name := range dirty { // order: independent

@@ -1,7 +1,6 @@
 package dialplan
 
 import (
-	"bytes"
 	"fmt"
 	"regexp"
 	"strings"
@@ -15,7 +14,7 @@ var setRules = config.String("sip.dial_rules", "", checkRules, config.Cluster,
 	"Comma-separated dial rules that map extensions to full numbers, such as 8XXX=+14085558XXX or 8XXX/PARTITION=+14085550100;ext=8XXX. X is one digit. Empty: numbers must match exactly.").Items(",")
 
 // RulesChanged reports whether a change of config.SettingTable concerns the dial rules.
-func RulesChanged(c fsm.Change) bool { return bytes.Contains(c.Key, []byte(setRules.Name())) }
+func RulesChanged(c fsm.Change) bool { return config.SettingTable.KeyOf(c).Name == setRules.Name() }
 
 const extParameter = ";ext="
 

@@ -11,6 +11,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/fact"
 	"muster/internal/model/person"
+	"muster/internal/rpc"
 )
 
 // nextState returns the state to record for an entry. What LDAP did not reveal keeps its stored value. With byName, an
@@ -105,19 +106,19 @@ func describeUnknown(names []jid.JID, users map[jid.JID]user.User, states map[ji
 }
 
 // callUnknown passes the problem of an administrator's poll, which any node can run, to the node that has the alarm.
-const callUnknown = "directory.unknown"
+const callUnknown rpc.Node[string, rpc.None] = "directory.unknown"
 
 func (f *Feature) shareUnknown(ctx context.Context, problem string) {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	f.router.OldCallNodes(ctx, callUnknown, []byte(problem)) // if it is lost, the next scheduled poll sets the alarm
+	f.router.CallNodes(ctx, callUnknown, problem) // if it is lost, the next scheduled poll sets the alarm
 }
 
-func (f *Feature) answerUnknown(problem []byte) []byte {
+func (f *Feature) answerUnknown(problem string) rpc.None {
 	f.polling.mu.Lock()
 	defer f.polling.mu.Unlock()
 	if f.syncing.get().here {
-		f.polling.unknown = string(problem)
+		f.polling.unknown = problem
 	}
-	return nil
+	return rpc.None{}
 }

@@ -3,7 +3,6 @@ package directory
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"maps"
 	"slices"
 
@@ -88,8 +87,7 @@ func (f *Feature) connect(ctx context.Context, in *directoryapi.Connection) (*di
 	out.Text = textConnectedLogin.Text(product, users, base)
 	if setUsersInterval.Get(f.router.State(), 0) > 0 {
 		out.Text = textConnected.Text(product, users, base)
-		request, _ := json.Marshal(PollRequest{}) // a flag
-		f.callUserSync(ctx, request)              // the schedule follows if no node answers
+		f.callUserSync(ctx, &PollRequest{}) // the schedule follows if no node answers
 	}
 	return out, nil
 }

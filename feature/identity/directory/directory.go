@@ -82,10 +82,10 @@ var (
 	_ metric.Source    = (*Feature)(nil)
 )
 
-// Dependents are the tables of other features that decide what is read from LDAP.
+// Dependents are the parts of other features that decide what is read from LDAP.
 type Dependents struct {
-	Walls []fsm.AnyTable // a change may alter which members of groups are stored
-	Push  fsm.AnyTable   // its keys start with the JIDs of users who receive messages without a session
+	Walls     []fsm.AnyTable            // a change may alter which members of groups are stored
+	PushUsers func(fsm.Reader) []string // returns the users who receive messages without a session
 }
 
 // New returns the feature.
@@ -109,21 +109,21 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	f.explorer = router.Part[Explorer](reg.Env())
 	f.connections = router.Part[Connections](reg.Env())
 	methodAccounts.Handle(f.mesh, f.serveAccounts)
-	reg.OldOnCallNode(callUserSync, f.answerUserSync)
+	reg.OnCallNode(callUserSync, f.answerUserSync)
 	reg.Schedule(f.groupsJob())
 	reg.Schedule(f.accountsJob())
 	reg.Schedule(f.detailsJob())
-	reg.OldOnCallNode(callSessions, f.unavailableUsers)
-	reg.OldOnCallNode(callUnknown, f.answerUnknown)
-	reg.OldOnCallNode(callIDsWithheld, f.answerIDsWithheld)
-	reg.OldOnCallNode(askReading, f.answerReading)
+	reg.OnCallNode(callSessions, f.unavailableUsers)
+	reg.OnCallNode(callUnknown, f.answerUnknown)
+	reg.OnCallNode(callIDsWithheld, f.answerIDsWithheld)
+	reg.OnCallNode(askReading, f.answerReading)
 	reg.Watch(user.Table, f.accountChanged)
 	for _, t := range append([]fsm.AnyTable{cluster.InfoTable}, f.dependents.Walls...) { // they decide which members are stored
 		reg.Watch(t, f.readSoon)
 	}
 	reg.Watch(user.Table, func(c fsm.Change) {
 		if c.After == nil {
-			f.confirmed.byUser.Delete(string(c.Key))
+			f.confirmed.byUser.Delete(user.Table.KeyOf(c))
 		}
 	})
 	return nil

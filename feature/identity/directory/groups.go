@@ -3,7 +3,6 @@ package directory
 import (
 	"cmp"
 	"context"
-	"encoding/json"
 	"strings"
 	"sync"
 	"time"
@@ -15,6 +14,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/model/person"
+	"muster/internal/rpc"
 	"muster/monitor"
 	"muster/router"
 	"muster/router/jobs"
@@ -227,7 +227,7 @@ func (s *groupSchedule) report(ctx context.Context, err error) error {
 // accountChanged has the groups read soon when somebody gets an account: the person may be in some.
 func (f *Feature) accountChanged(ch fsm.Change) {
 	if ch.Before == nil && ch.After != nil {
-		if _, reused := user.PreviousHolder(f.router.State(), string(ch.Key)); reused {
+		if _, reused := user.PreviousHolder(f.router.State(), user.Table.KeyOf(ch)); reused {
 			f.reused.Store(true)
 		}
 		f.readSoon(ch)
@@ -249,22 +249,20 @@ func (f *Feature) groupAlarms() []monitor.Alarm {
 		Reason: textDirectoryGroups.Text(f.reading.Problem)}}
 }
 
-// askReading asks a node how it reads the groups, or with a body to read them now.
-const askReading = "directory.reading"
+// askReading asks a node how it reads the groups, or with an order to read them now.
+const askReading rpc.Node[*order, *Progress] = "directory.reading"
 
 type order struct{ Agreed bool }
 
-func (f *Feature) answerReading(body []byte) []byte {
+func (f *Feature) answerReading(o *order) *Progress {
 	f.reading.mu.Lock()
 	here, progress := f.reading.here, f.reading.Progress
 	f.reading.mu.Unlock()
 	if !here {
 		return nil
 	}
-	var o order
-	if len(body) > 0 && json.Unmarshal(body, &o) == nil {
+	if o != nil {
 		f.reading.wish(o.Agreed)
 	}
-	out, _ := json.Marshal(progress) // texts, times and numbers
-	return out
+	return &progress
 }

@@ -2,20 +2,20 @@ package directory
 
 import (
 	"context"
-	"strconv"
 
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/model/fact"
 	"muster/internal/model/person"
+	"muster/internal/rpc"
 )
 
 // While LDAP withholds an entry's ID, the entry may belong to a new user with the same name. The account is not
 // suspended, which would revoke its credentials for good, but logins are refused. Single sign-on does not read the
 // entry, so each poll announces to all nodes whether they have to.
 
-const callIDsWithheld = "directory.ids-withheld"
+const callIDsWithheld rpc.Node[bool, rpc.None] = "directory.ids-withheld"
 
 // Identify fails with Unavailable if the entry that a login has read cannot be compared with the account's stored ID,
 // and with Forbidden if it is another entry. That does not depend on Observe, which needs a quorum.
@@ -50,14 +50,13 @@ func (f *Feature) announceIDs(ctx context.Context, users map[jid.JID]user.User, 
 
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	f.router.OldCallNodes(ctx, callIDsWithheld, strconv.AppendBool(nil, withheld)) // the next poll repeats it
+	f.router.CallNodes(ctx, callIDsWithheld, withheld) // the next poll repeats it
 }
 
-func (f *Feature) answerIDsWithheld(body []byte) []byte {
-	withheld := string(body) == "true"
+func (f *Feature) answerIDsWithheld(withheld bool) rpc.None {
 	before := f.withheldIDs.Swap(&withheld)
 	if withheld && (before == nil || !*before) {
 		f.confirmed.forgetAdmitted()
 	}
-	return nil
+	return rpc.None{}
 }

@@ -2,7 +2,6 @@ package directory
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"time"
 
@@ -65,14 +64,9 @@ func (f *Feature) groups(ctx context.Context, _ *operation.None) (*Groups, error
 func (f *Feature) reader(ctx context.Context, o *order) *Progress {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	var body []byte
-	if o != nil {
-		body, _ = json.Marshal(o) // a flag
-	}
-	for _, answer := range f.router.OldCallNodes(ctx, askReading, body) {
-		var p Progress
-		if len(answer) > 0 && json.Unmarshal(answer, &p) == nil {
-			return &p
+	for _, p := range f.router.CallNodes(ctx, askReading, o) {
+		if p != nil {
+			return p
 		}
 	}
 	return nil

@@ -2,7 +2,6 @@ package directory
 
 import (
 	"context"
-	"encoding/json"
 	"sync"
 	"time"
 
@@ -11,12 +10,15 @@ import (
 	"muster/internal/operation"
 	"muster/internal/process/metric"
 	"muster/internal/process/pause"
+	"muster/internal/rpc"
 	"muster/monitor"
 )
 
+// callUserSync asks the node that runs the job for its status, and with a request also to synchronize now.
+const callUserSync rpc.Node[*PollRequest, *UserStatus] = "directory.users"
+
 const (
-	callUserSync = "directory.users" // asks the node that runs the job for its UserStatus; a body is a PollRequest
-	syncWait     = 8 * time.Second   // for which directory.sync-users waits for the result
+	syncWait     = 8 * time.Second // for which directory.sync-users waits for the result
 	syncWaitStep = 250 * time.Millisecond
 )
 
@@ -98,8 +100,8 @@ func (s *syncing) end(run *syncRun, err error) {
 	}
 }
 
-func (f *Feature) answerUserSync(body []byte) []byte {
-	if in := (PollRequest{}); json.Unmarshal(body, &in) == nil {
+func (f *Feature) answerUserSync(in *PollRequest) *UserStatus {
+	if in != nil {
 		f.syncing.request(in.Confirm)
 	}
 	s := f.syncing.get()
@@ -123,15 +125,14 @@ func (f *Feature) answerUserSync(body []byte) []byte {
 	if _, held := state.Losses(f.router.State(), time.Now()); held > 0 {
 		out.Problem = textUsersHeld.Text(held)
 	}
-	answer, _ := json.Marshal(out) // texts and flags
-	return answer
+	return &out
 }
 
-func (f *Feature) callUserSync(ctx context.Context, body []byte) *UserStatus {
+func (f *Feature) callUserSync(ctx context.Context, in *PollRequest) *UserStatus {
 	ctx, cancel := context.WithTimeout(ctx, askTime)
 	defer cancel()
-	for _, answer := range f.router.OldCallNodes(ctx, callUserSync, body) {
-		if out := new(UserStatus); json.Unmarshal(answer, out) == nil {
+	for _, out := range f.router.CallNodes(ctx, callUserSync, in) {
+		if out != nil {
 			return out
 		}
 	}
@@ -149,8 +150,7 @@ func (f *Feature) syncUsersNow(ctx context.Context, in *PollRequest) (*UserStatu
 	if err := f.checkSync(); err != nil {
 		return nil, err
 	}
-	body, _ := json.Marshal(in) // a flag
-	out := f.callUserSync(ctx, body)
+	out := f.callUserSync(ctx, in)
 	for end := time.Now().Add(syncWait); out.Running && time.Now().Before(end) && pause.UntilTick(ctx, syncWaitStep) == nil; {
 		out = f.callUserSync(ctx, nil)
 	}

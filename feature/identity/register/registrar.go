@@ -72,7 +72,7 @@ func (r *Registrar) Register(ctx context.Context, account jid.JID, password, rem
 	if err := auth.PolicyOf(r.state).Check(password); err != nil {
 		return err
 	}
-	if _, taken := r.state.Get(user.RemoteTable, []byte(name)); taken { // a local account would take over the peer's user
+	if user.RemoteTable.Has(r.state, name) { // a local account would take over the peer's user
 		return fault.New(fault.Conflict, "user.create", name, "the user already exists")
 	}
 

@@ -41,10 +41,10 @@ func (f *Feature) track(who, room jid.JID, joined bool) {
 
 // totpChanged demotes an administrator who enrolls a second factor while in rooms.
 func (f *Feature) totpChanged(change fsm.Change) {
-	if rolestate.DecodeTOTP(change.Before).Enrolled() || !rolestate.DecodeTOTP(change.After).Enrolled() {
+	if !rolestate.Enrolls(change) {
 		return
 	}
-	name := string(change.Key)
+	name := rolestate.TOTPTable.KeyOf(change)
 	f.eachOpen(func(c *router.Ctx, r *room) {
 		for _, o := range slices.Clone(r.occupants) {
 			if o.user.String() == name {

@@ -3,6 +3,7 @@ package state
 import (
 	"crypto/sha256"
 	"fmt"
+	"slices"
 	"strings"
 
 	"muster/feature/identity/bots/state/botspb"
@@ -32,24 +33,19 @@ func RevokeEntry(id string) *log.Entry {
 
 // Get returns a credential, or nil.
 func Get(r fsm.Reader, id string) *Credential {
-	if c := new(Credential); fsm.Load(r, Credentials, []byte(id), c) {
+	if c, ok := Credentials.Get(r, id); ok {
 		return c
 	}
 	return nil
 }
 
 // All returns every credential.
-func All(r fsm.Reader) (all []*Credential) {
-	for _, c := range fsm.Rows[Credential](r, Credentials, nil) {
-		all = append(all, c)
-	}
-	return all
-}
+func All(r fsm.Reader) []*Credential { return slices.Collect(Credentials.Values(r)) }
 
 // Naming returns the credentials whose account or target is a JID.
 func Naming(r fsm.Reader, jid string) (all []*Credential) {
-	for _, key := range fsm.Keys(r, byJID, fsm.Prefix(jid)) {
-		if c := Get(r, fsm.SplitKey(key)[1]); c != nil { // outside a handler, it may just have been revoked
+	for key := range byJID.Keys(r, jid) {
+		if c := Get(r, key.ID); c != nil { // outside a handler, it may just have been revoked
 			all = append(all, c)
 		}
 	}
@@ -67,23 +63,24 @@ func TokenOf(r fsm.Reader, bot string) *Credential {
 }
 
 func save(tx *fsm.Tx, c *Credential) {
-	tx.Save(Credentials, []byte(c.Id), c)
+	Credentials.Put(tx, c.Id, c)
 	for _, jid := range []string{c.Account, c.Target} {
 		if jid != "" {
-			tx.Put(byJID, fsm.Key(jid, c.Id), nil)
+			byJID.Add(tx, jidKey{jid, c.Id})
 		}
 	}
 }
 
 func remove(tx *fsm.Tx, c *Credential) {
-	tx.Delete(Credentials, []byte(c.Id))
-	tx.Delete(byJID, fsm.Key(c.Account, c.Id))
-	tx.Delete(byJID, fsm.Key(c.Target, c.Id))
+	Credentials.Delete(tx, c.Id)
+	byJID.Delete(tx, jidKey{c.Account, c.Id})
+	byJID.Delete(tx, jidKey{c.Target, c.Id})
 }
 
 // end disables a credential for good. A webhook stays listed with the reason, because its sender probably still uses it.
 func end(tx *fsm.Tx, c *Credential, reason string) {
-	if remove(tx, c); c.Target != "" {
+	remove(tx, c)
+	if c.Target != "" {
 		c.Account, c.Ended = "", reason
 		save(tx, c)
 	}
@@ -138,7 +135,7 @@ func (rooms Ownership) grant(tx *fsm.Tx, e *log.Entry) error {
 		return refuse(fault.Forbidden, "the account "+c.Account+" is disabled")
 	case c.Target != "" && !isRoom && (!user.Exists(tx, c.Target) || BotID(tx, c.Target) != 0):
 		return refuse(fault.NotFound, c.Target+" is neither a persistent room nor a user of this cluster")
-	case len(fsm.Keys(tx, Credentials, nil)) >= MaxCredentials, c.ByOwner && len(Naming(tx, c.Account)) >= MaxPerOwner:
+	case Credentials.Range(tx).Count() >= MaxCredentials, c.ByOwner && len(Naming(tx, c.Account)) >= MaxPerOwner:
 		return refuse(fault.TooLarge, fmt.Sprintf("the limit of %d webhooks per creator or %d per cluster is reached; revoke one first", MaxPerOwner, MaxCredentials))
 	}
 	count := 0
@@ -172,10 +169,9 @@ func (rooms Ownership) revoked(h fsm.History, c fsm.Change) (none fsm.Revocation
 	if c.Table != Credentials {
 		return none
 	}
-	var before, after Credential
-	fsm.Decode(Credentials, c.Before, &before)
-	fsm.Decode(Credentials, c.After, &after)
-	restored := Get(h.Restored, string(c.Key))
+	before, _ := Credentials.Before(c)
+	after, _ := Credentials.After(c)
+	restored := Get(h.Restored, Credentials.KeyOf(c))
 	switch isRoom, _ := rooms(h.Later, before.Target, before.Account); {
 	case restored.GetAccount() == "" || after.Account != "" || h.JID(before.Account) == "":
 	case restored.Target == "":

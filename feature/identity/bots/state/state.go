@@ -9,6 +9,7 @@ package state
 import (
 	"bytes"
 	"crypto/sha256"
+	"slices"
 	"strings"
 
 	"muster/feature/identity/bots/state/botspb"
@@ -26,10 +27,13 @@ const Suffix = "-bot"
 
 // Tables of this module.
 var (
-	accounts    = fsm.NewTable[[]byte, []byte]("bots.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)  // bare JID → BotRow
-	Credentials = fsm.NewTable[[]byte, []byte]("bots.credentials", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since) // ID → Credential
-	byJID       = fsm.NewTable[[]byte, []byte]("bots.jids", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)        // account or target, ID → empty
+	accounts    = fsm.NewTable[string, *botspb.BotRow]("bots.accounts", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)
+	Credentials = fsm.NewTable[string, *Credential]("bots.credentials", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since) // by ID
+	byJID       = fsm.NewTable[jidKey, fsm.None]("bots.jids", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)
 )
+
+// jidKey lists a credential under its account or its target.
+type jidKey struct{ JID, ID string }
 
 // Ownership reports whether a persistent room exists, and whether a user is one of its owners.
 type Ownership func(r fsm.Reader, room, user string) (exists, owner bool)
@@ -55,11 +59,7 @@ func CreateEntry(jid, name string, random []byte) *log.Entry {
 }
 
 // BotID returns a bot's permanent ID, or 0 if the JID is not a bot's.
-func BotID(r fsm.Reader, jid string) uint64 {
-	var row botspb.BotRow
-	fsm.Load(r, accounts, []byte(jid), &row)
-	return row.Id
-}
+func BotID(r fsm.Reader, jid string) uint64 { return accounts.Value(r, jid).Id }
 
 // salt marks the verifiers of a bot, which match no password. Export files contain it, so it never changes.
 const salt = "bot account salt"
@@ -68,20 +68,10 @@ const salt = "bot account salt"
 func WasBot(u user.User) bool { return string(u.SHA256.Salt) == salt && checkJID(u.Name) == nil }
 
 // Bots returns the JIDs of all bots.
-func Bots(r fsm.Reader) (all []string) {
-	for _, key := range fsm.Keys(r, accounts, nil) {
-		all = append(all, string(key))
-	}
-	return all
-}
+func Bots(r fsm.Reader) []string { return slices.Collect(accounts.Keys(r)) }
 
 // InUse reports whether the cluster has a bot or a webhook.
-func InUse(r fsm.Reader) (found bool) {
-	for _, t := range []fsm.AnyTable{accounts, Credentials} {
-		r.Scan(t, nil, nil, func(_, _ []byte) bool { found = true; return false })
-	}
-	return found
-}
+func InUse(r fsm.Reader) bool { return !accounts.Range(r).Empty() || !Credentials.Range(r).Empty() }
 
 func checkJID(jid string) error {
 	if !strings.Contains(jid, Suffix+"@") {
@@ -109,13 +99,13 @@ func create(tx *fsm.Tx, body *botspb.Create) error {
 			}
 		}
 	}
-	tx.Save(accounts, []byte(body.Jid), &botspb.BotRow{Id: tx.Number(), PasswordKey: account.PasswordKey()})
+	accounts.Put(tx, body.Jid, &botspb.BotRow{Id: tx.Number(), PasswordKey: account.PasswordKey()})
 	return nil
 }
 
 func userDeleted(tx *fsm.Tx, name string) error {
 	if BotID(tx, name) != 0 {
-		tx.Delete(accounts, []byte(name))
+		accounts.Delete(tx, name)
 	}
 	TargetDeleted(tx, name)
 	endAll(tx, name, "its account was deleted or moved to another cluster")
@@ -127,16 +117,15 @@ func userRestored(tx *fsm.Tx, alias, name string) error {
 		if err := checkJID(name); err != nil {
 			return err
 		}
-		tx.Put(accounts, []byte(name), k.Value)
+		accounts.Bytes().Put(tx, []byte(name), k.Value)
 	}
 	return nil
 }
 
 func userRevoked(tx *fsm.Tx, name string, lost fsm.Rights, _ string) {
-	var row botspb.BotRow
-	if fsm.Load(tx, accounts, []byte(name), &row) {
+	if row, ok := accounts.Get(tx, name); ok {
 		if u, _ := user.Get(tx, name); !bytes.Equal(u.PasswordKey(), row.PasswordKey) {
-			tx.Delete(accounts, []byte(name))
+			accounts.Delete(tx, name)
 			lost = user.AllRights
 		}
 	}
@@ -150,7 +139,7 @@ func userRenamed(tx *fsm.Tx, from, to string) error {
 		if err := checkJID(to); err != nil {
 			return err
 		}
-		tx.Move(accounts, []byte(from), []byte(to))
+		accounts.Move(tx, from, to)
 	}
 	for _, c := range Naming(tx, from) {
 		remove(tx, c)

@@ -47,7 +47,7 @@ func report(tx *fsm.Tx, body *botspb.Report) error {
 		}
 		if c := Get(tx, u.Id); c != nil {
 			c.Usage = Merge(c.Usage, u)
-			tx.Save(Credentials, []byte(c.Id), c)
+			Credentials.Put(tx, c.Id, c)
 		}
 	}
 	return nil

@@ -17,7 +17,7 @@ const (
 	maxPEM      = 64 << 10 // bytes of certificates
 )
 
-var managers = fsm.NewTable[[]byte, []byte]("sync.managers", fsm.Impersonal) // name → Manager
+var managers = fsm.NewTable[string, *syncpb.Manager]("sync.managers", fsm.Impersonal)
 
 // Manager is a call manager beside that of the settings: a central cluster serves the people of several.
 type Manager struct {
@@ -45,8 +45,8 @@ func Managers(r fsm.Reader) []Manager { return slices.Clone(keptManagers.Get(r))
 var keptManagers = fsm.NewMemo(readManagers)
 
 func readManagers(r fsm.Reader) (all []Manager) {
-	for k, row := range fsm.Rows[syncpb.Manager](r, managers, nil) {
-		all = append(all, Manager{string(k), row.Servers, row.User, row.Certificate})
+	for name, row := range managers.All(r) {
+		all = append(all, Manager{name, row.Servers, row.User, row.Certificate})
 	}
 	return all
 }
@@ -56,21 +56,23 @@ func setManager(tx *fsm.Tx, body *syncpb.Manager) error {
 		return badSource(body.Name)
 	}
 	have := Managers(tx)
-	_, exists := tx.Get(managers, []byte(body.Name))
+	exists := managers.Has(tx, body.Name)
 	switch {
 	case body.Servers == "" && !exists:
 		return fault.New(fault.NotFound, "sync.manager", body.Name, "there is no further call manager "+body.Name)
 	case body.Servers == "":
-		tx.Delete(managers, []byte(body.Name))
-		tx.Delete(about, statusKey(body.Name))
-		tx.Delete(about, confirmedKey(body.Name))
-		dropRows(tx, body.Name, configs, profiles, dndSet)
+		managers.Delete(tx, body.Name)
+		about.Delete(tx, statusKey(body.Name))
+		about.Delete(tx, confirmedKey(body.Name))
+		configs.DeleteAll(tx, body.Name)
+		profiles.DeleteAll(tx, body.Name)
+		dndSet.DeleteAll(tx, body.Name)
 		return nil
 	case len(body.Servers)+len(body.User) > maxServers || len(body.Certificate) > maxPEM || !exists && len(have) >= MaxManagers:
 		return fault.New(fault.TooLarge, "sync.manager", body.Name, "the texts are too long, or there are more than 30 further call managers")
 	}
-	key := []byte(body.Name)
+	name := body.Name
 	body.Name = ""
-	tx.Save(managers, key, body)
+	managers.Put(tx, name, body)
 	return nil
 }

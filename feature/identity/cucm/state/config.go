@@ -20,9 +20,12 @@ const SinceConfig log.ClusterVersion = 5
 const MaxConfig = 900 << 10
 
 var (
-	configs  = fsm.NewTable[[]byte, []byte]("sync.config", fsm.Impersonal).Since(SinceConfig)   // source and a zero byte → Config without profiles
-	profiles = fsm.NewTable[[]byte, []byte]("sync.profiles", fsm.Impersonal).Since(SinceConfig) // source, UUID → Profile
+	configs  = fsm.NewTable[sourceKey, *Config]("sync.config", fsm.Impersonal).Since(SinceConfig) // without a UUID, and without the profiles
+	profiles = fsm.NewTable[sourceKey, *Profile]("sync.profiles", fsm.Impersonal).Since(SinceConfig)
 )
+
+// sourceKey names an object of a CUCM cluster.
+type sourceKey struct{ Source, UUID string }
 
 // The parts of CUCM's configuration; sync.proto describes them.
 type (
@@ -39,22 +42,14 @@ func ConfigEntry(c *Config) *log.Entry { return log.New(log.SyncConfig, c) }
 
 // GetConfig returns the configuration of a CUCM cluster, with its profiles in order of UUID. It is empty if none was read.
 func GetConfig(r fsm.Reader, source string) *Config {
-	c := configRow(r, source)
-	c.DefaultProfile = ""
-	for _, p := range fsm.Rows[Profile](r, profiles, fsm.Prefix(source)) {
-		c.Profiles = append(c.Profiles, p)
-	}
+	c := configs.Value(r, sourceKey{Source: source})
+	c.Source, c.DefaultProfile = source, ""
+	c.Profiles = slices.Collect(profiles.Values(r, source))
 	return c
 }
 
 // SameConfig reports whether c is stored. Its profiles must be in order of UUID.
 func SameConfig(r fsm.Reader, c *Config) bool { return proto.Equal(GetConfig(r, c.Source), c) }
-
-func configRow(r fsm.Reader, source string) *Config {
-	c := &Config{Source: source}
-	fsm.Load(r, configs, fsm.Prefix(source), c)
-	return c
-}
 
 // ProfileOf returns the service profile assigned to a CUCM user, or else the default one of the user's CUCM cluster.
 // It returns nil if there is neither, and for users who are not from CUCM or are deprovisioned.
@@ -63,11 +58,11 @@ func ProfileOf(r fsm.Reader, address string) (p *Profile, assigned bool) {
 	if !ok || who.Gone != "" {
 		return nil, false
 	}
-	p = &Profile{}
-	if who.Profile != "" && fsm.Load(r, profiles, fsm.Key(who.Source, who.Profile), p) {
+	if p, ok := profiles.Get(r, sourceKey{who.Source, who.Profile}); ok { // no profile has an empty UUID
 		return p, true
 	}
-	if fsm.Load(r, profiles, fsm.Key(who.Source, configRow(r, who.Source).DefaultProfile), p) {
+	fallback := configs.Value(r, sourceKey{Source: who.Source}).DefaultProfile
+	if p, ok := profiles.Get(r, sourceKey{who.Source, fallback}); ok {
 		return p, false
 	}
 	return nil, false
@@ -105,23 +100,15 @@ func setConfig(tx *fsm.Tx, e *log.Entry, body *Config) error {
 	case slices.ContainsFunc(body.Profiles, func(p *Profile) bool { return p.Uuid == "" }):
 		return fault.New(fault.BadRequest, "sync.config", body.Source, "a service profile has no UUID")
 	}
-	dropRows(tx, body.Source, profiles)
+	profiles.DeleteAll(tx, body.Source)
 	body.DefaultProfile = ""
 	for _, p := range body.Profiles {
-		if tx.Save(profiles, fsm.Key(body.Source, p.Uuid), p); p.IsDefault {
+		profiles.Put(tx, sourceKey{body.Source, p.Uuid}, p)
+		if p.IsDefault {
 			body.DefaultProfile = p.Uuid
 		}
 	}
 	body.Profiles = nil
-	tx.Save(configs, fsm.Prefix(body.Source), body)
+	configs.Put(tx, sourceKey{Source: body.Source}, body)
 	return nil
-}
-
-// dropRows deletes the rows of one CUCM cluster.
-func dropRows(tx *fsm.Tx, source string, tables ...fsm.AnyTable) {
-	for _, t := range tables {
-		for _, key := range fsm.Keys(tx, t, fsm.Prefix(source)) {
-			tx.Delete(t, key)
-		}
-	}
 }

@@ -11,7 +11,7 @@ import (
 
 // dndSet lets the next synchronizing node turn off what this one turned on. It is keyed by UUID, because the phones of a
 // renamed or deleted user need that too.
-var dndSet = fsm.NewTable[[]byte, []byte]("sync.dnd", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceConfig) // source, UUID → empty
+var dndSet = fsm.NewTable[sourceKey, fsm.None]("sync.dnd", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(SinceConfig)
 
 // DNDEntry records that do not disturb is being turned on for CUCM users, or has been turned off.
 func DNDEntry(source string, uuids []string, on bool) *log.Entry {
@@ -20,8 +20,8 @@ func DNDEntry(source string, uuids []string, on bool) *log.Entry {
 
 // DNDSet returns the UUIDs of the users for whom this cluster has turned do not disturb on.
 func DNDSet(r fsm.Reader, source string) (uuids []string) {
-	for _, key := range fsm.Keys(r, dndSet, fsm.Prefix(source)) {
-		uuids = append(uuids, string(key[len(source)+1:]))
+	for key := range dndSet.Keys(r, source) {
+		uuids = append(uuids, key.UUID)
 	}
 	return uuids
 }
@@ -34,11 +34,7 @@ func setDND(tx *fsm.Tx, body *syncpb.DND) error {
 		return badSource(body.Source)
 	}
 	for _, id := range body.Uuids {
-		if body.On {
-			tx.Put(dndSet, fsm.Key(body.Source, id), nil)
-		} else {
-			tx.Delete(dndSet, fsm.Key(body.Source, id))
-		}
+		dndSet.PutOrDelete(tx, sourceKey{body.Source, id}, fsm.None{}, body.On)
 	}
 	return nil
 }

@@ -15,9 +15,17 @@ import (
 const MaxLines = 100
 
 var (
-	lines = fsm.NewTable[[]byte, *syncpb.Holder]("sync.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)) // address → the user's lines and devices
-	reach = fsm.NewTable[[]byte, []byte]("sync.reach", fsm.Naming(fsm.WithAccount, fsm.Internal))        // number or name of a device, address → whether it tells of the user's presence
+	lines = fsm.NewTable[string, *syncpb.Holder]("sync.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))
+	reach = fsm.NewTable[reachKey, string]("sync.reach", fsm.Naming(fsm.WithAccount, fsm.Internal)) // tellsPresence or empty
 )
+
+type reachKey struct {
+	Name string // of a device, or a number
+	JID  string
+}
+
+// tellsPresence marks a number or device that CUCM associates with the user's presence.
+const tellsPresence = "\x01"
 
 // LineTable is what changes when users' lines and devices do.
 var LineTable = lines
@@ -57,17 +65,9 @@ func LinesEntry(holders []Holder) *log.Entry {
 }
 
 // Lines returns a user's lines and devices.
-func Lines(r fsm.Reader, address string) []Line {
-	b, ok := r.Get(lines, []byte(address))
-	if !ok {
-		return nil
-	}
-	return decodeLines(b)
-}
+func Lines(r fsm.Reader, address string) []Line { return decodeLines(lines.Value(r, address)) }
 
-func decodeLines(b []byte) (all []Line) {
-	var row syncpb.Holder
-	fsm.Decode(lines, b, &row)
+func decodeLines(row *syncpb.Holder) (all []Line) {
 	for _, l := range row.Lines {
 		all = append(all, Line{l.Device, l.Description, l.Number, l.Presence, l.Source, l.Primary, l.NoCti, l.Partition, l.VoicemailPilot})
 	}
@@ -76,28 +76,26 @@ func decodeLines(b []byte) (all []Line) {
 
 // EachHolder calls fn with all users who have lines or devices, in order of address.
 func EachHolder(r fsm.Reader, fn func(Holder)) {
-	r.Scan(lines, nil, nil, func(k, v []byte) bool {
-		fn(Holder{string(k), decodeLines(v)})
-		return true
-	})
+	for address, row := range lines.All(r) {
+		fn(Holder{address, decodeLines(row)})
+	}
 }
 
 // Reached returns the addresses of those of whom a number or a device tells: whose presence the call manager associates
 // with it, or if there is nobody, all who have it. It ignores partitions: match numbers with feature/identity/dialplan.
 func Reached(r fsm.Reader, name string) []string {
 	var present, others []string
-	if name = plain(name); name == "" || strings.Contains(name, "\x00") {
+	name = plain(name)
+	if name == "" || strings.Contains(name, "\x00") {
 		return nil
 	}
-	r.Scan(reach, fsm.Prefix(name), nil, func(k, v []byte) bool {
-		address := fsm.SplitKey(k)[1]
-		if len(v) > 0 {
-			present = append(present, address)
+	for key, mark := range reach.All(r, name) {
+		if mark == tellsPresence {
+			present = append(present, key.JID)
 		} else {
-			others = append(others, address)
+			others = append(others, key.JID)
 		}
-		return true
-	})
+	}
 	if present != nil {
 		return present
 	}
@@ -107,15 +105,13 @@ func Reached(r fsm.Reader, name string) []string {
 // WithNumber yields the lines that have a directory number, in any partition, with their user's JID and in its order.
 func WithNumber(r fsm.Reader, number string) iter.Seq2[string, Line] {
 	return func(yield func(string, Line) bool) {
-		r.Scan(reach, fsm.Prefix(number), nil, func(k, _ []byte) bool {
-			holder := fsm.SplitKey(k)[1]
-			for _, l := range Lines(r, holder) {
-				if plain(l.Number) == number && !yield(holder, l) {
-					return false
+		for key := range reach.Keys(r, number) {
+			for _, l := range Lines(r, key.JID) {
+				if plain(l.Number) == number && !yield(key.JID, l) {
+					return
 				}
 			}
-			return true
-		})
+		}
 	}
 }
 
@@ -146,28 +142,20 @@ func setLines(tx *fsm.Tx, body *syncpb.Lines) error {
 
 // putLines keeps a user's lines, and the index by their names, in step.
 func putLines(tx *fsm.Tx, address string, all []*syncpb.Line) {
-	key := []byte(address)
-	var was syncpb.Holder
-	if fsm.Load(tx, lines, key, &was) {
-		for _, l := range was.Lines {
-			for _, name := range names(l) {
-				tx.Delete(reach, fsm.Key(name, address))
-			}
+	for _, l := range lines.Value(tx, address).Lines {
+		for _, name := range names(l) {
+			reach.Delete(tx, reachKey{name, address})
 		}
 	}
-	if len(all) == 0 {
-		tx.Delete(lines, key)
-		return
-	}
-	tx.Save(lines, key, &syncpb.Holder{Lines: all})
+	lines.PutOrDelete(tx, address, &syncpb.Holder{Lines: all}, len(all) > 0)
 	for _, presence := range []bool{false, true} { // what tells of presence wins
 		for _, l := range all {
 			for _, name := range names(l) {
 				switch {
 				case l.Presence && presence:
-					tx.Put(reach, fsm.Key(name, address), []byte{1})
+					reach.Put(tx, reachKey{name, address}, tellsPresence)
 				case !l.Presence && !presence:
-					tx.Put(reach, fsm.Key(name, address), nil)
+					reach.Put(tx, reachKey{name, address}, "")
 				}
 			}
 		}

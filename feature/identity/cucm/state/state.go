@@ -25,18 +25,20 @@ const (
 )
 
 var (
-	people = fsm.NewTable[[]byte, *syncpb.Person]("sync.people", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)) // address → Person without its address
-	about  = fsm.NewTable[[]byte, []byte]("sync.about", fsm.Naming(fsm.AfterPeriod, fsm.Internal))         // "status" → Status, "confirmed" → Confirm; those of a further call manager end with its name
+	people        = fsm.NewTable[string, *syncpb.Person]("sync.people", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)) // by JID, which the row leaves out
+	about         = fsm.NewTable[string, []byte]("sync.about", fsm.Naming(fsm.AfterPeriod, fsm.Internal))
+	statuses      = about.As[string, *syncpb.Status]()  // at statusKey
+	confirmations = about.As[string, *syncpb.Confirm]() // at confirmedKey
 )
 
-func statusKey(source string) []byte    { return aboutKey("status", source) }
-func confirmedKey(source string) []byte { return aboutKey("confirmed", source) }
+func statusKey(source string) string    { return aboutKey("status", source) }
+func confirmedKey(source string) string { return aboutKey("confirmed", source) }
 
-func aboutKey(what, source string) []byte {
+func aboutKey(what, source string) string {
 	if source == "" {
-		return []byte(what)
+		return what
 	}
-	return fsm.Key(what, source)
+	return what + "\x00" + source
 }
 
 // UserTable holds the Person of each synchronized user, by JID.
@@ -109,59 +111,48 @@ func ConfirmEntry(source string, losses int, until time.Time) *log.Entry {
 
 // Get returns what the call manager last said of a user.
 func Get(r fsm.Reader, address string) (Person, bool) {
-	b, ok := r.Get(people, []byte(address))
-	if !ok {
-		return Person{}, false
-	}
-	return decode(b), true
+	row, ok := people.Get(r, address)
+	return decode(row), ok
 }
 
 // GoneSince calls fn with all users who have been none at the call manager since before a time, in order of address, until it returns false.
 func GoneSince(r fsm.Reader, before time.Time, fn func(address string, p Person, since time.Time) bool) {
-	r.Scan(people, nil, nil, func(k, v []byte) bool {
-		var row syncpb.Person
-		fsm.Decode(people, v, &row)
-		return row.Gone == "" || row.Since >= before.UnixNano() || fn(string(k), decode(v), time.Unix(0, row.Since).UTC())
-	})
+	for address, row := range people.All(r) {
+		if row.Gone != "" && row.Since < before.UnixNano() && !fn(address, decode(row), time.Unix(0, row.Since).UTC()) {
+			return
+		}
+	}
 }
 
 // Each calls fn with all users who came from the call manager, in order of address.
 func Each(r fsm.Reader, fn func(address string, p Person)) {
-	r.Scan(people, nil, nil, func(k, v []byte) bool {
-		fn(string(k), decode(v))
-		return true
-	})
+	for address, row := range people.All(r) {
+		fn(address, decode(row))
+	}
 }
 
 // Next returns the first matching user from a JID on. After the last user, it continues with the first.
-func Next(r fsm.Reader, address string, matches func(Person) bool) (p Person, found bool) {
-	for _, from := range [][]byte{[]byte(address), nil} {
-		r.Scan(people, nil, from, func(_, v []byte) bool {
-			p = decode(v)
-			found = matches(p)
-			return !found
-		})
-		if found {
-			return p, true
+func Next(r fsm.Reader, address string, matches func(Person) bool) (Person, bool) {
+	for _, from := range []string{address, ""} {
+		for row := range people.Range(r).From(from).Values() {
+			if p := decode(row); matches(p) {
+				return p, true
+			}
 		}
 	}
 	return Person{}, false
 }
 
-func decode(b []byte) Person {
-	var row syncpb.Person
-	fsm.Decode(people, b, &row)
+func decode(row *syncpb.Person) Person {
 	return Person{row.Uuid, row.Userid, row.Name, row.Email, row.Gone, row.Source, row.Profile, row.Confirmed, row.Uri}
 }
 
 // GetStatus returns what the last complete reading of a call manager came to; false if there was none.
 func GetStatus(r fsm.Reader, source string) (s Status, ok bool) {
-	b, ok := r.Get(about, statusKey(source))
+	row, ok := statuses.Get(r, statusKey(source))
 	if !ok {
 		return s, false
 	}
-	var row syncpb.Status
-	fsm.Decode(about, b, &row)
 	s = Status{Source: source, Server: row.Server, Release: row.Release, Schema: row.Schema, Read: int(row.Read), Enabled: int(row.Enabled), Disabled: int(row.Disabled), AllPairs: int(row.AllPairs),
 		AllRefusals: int(row.AllRefusals), Losses: int(row.Losses), Lost: row.Lost, Time: time.Unix(0, row.Time).UTC()}
 	for _, p := range row.Pairs {
@@ -190,12 +181,7 @@ func (s Status) Same(other Status) bool { return proto.Equal(s.encode(), other.e
 
 // Confirmed returns how many users may be disabled now, though they are many.
 func Confirmed(r fsm.Reader, source string, now time.Time) int {
-	b, ok := r.Get(about, confirmedKey(source))
-	if !ok {
-		return 0
-	}
-	var row syncpb.Confirm
-	fsm.Decode(about, b, &row)
+	row := confirmations.Value(r, confirmedKey(source))
 	if now.UnixNano() > row.Until {
 		return 0
 	}
@@ -203,14 +189,13 @@ func Confirmed(r fsm.Reader, source string, now time.Time) int {
 }
 
 func forget(tx *fsm.Tx, name string) error {
-	tx.Delete(people, []byte(name))
+	people.Delete(tx, name)
 	putLines(tx, name, nil)
 	return nil
 }
 
 func renameUser(tx *fsm.Tx, from, to string) error {
-	var had syncpb.Holder
-	if fsm.Load(tx, lines, []byte(from), &had) {
+	if had, ok := lines.Get(tx, from); ok {
 		putLines(tx, to, had.Lines)
 	}
 	tx.MovePrefix(people, from, to)
@@ -221,17 +206,15 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 func RecentlyGone(r fsm.Reader, source string, after time.Time) (n int) {
 	var unconfirmed []int64
 	start := after.UnixNano()
-	r.Scan(people, nil, nil, func(_, v []byte) bool {
-		var row syncpb.Person
-		switch fsm.Decode(people, v, &row); {
+	for row := range people.Values(r) {
+		switch {
 		case row.Source != source || row.Gone == "":
 		case row.Confirmed:
 			start = max(start, row.Since)
 		default:
 			unconfirmed = append(unconfirmed, row.Since)
 		}
-		return true
-	})
+	}
 	for _, since := range unconfirmed {
 		if since > start {
 			n++
@@ -248,15 +231,15 @@ func setPeople(tx *fsm.Tx, body *syncpb.People) error {
 		if !user.Exists(tx, p.Address) {
 			continue // deleted meanwhile
 		}
-		key := []byte(p.Address)
+		address := p.Address
 		p.Address, p.Since = "", 0
 		if p.Gone != "" {
-			var was syncpb.Person
-			if p.Since = tx.Time().UnixNano(); fsm.Load(tx, people, key, &was) && was.Gone != "" {
+			p.Since = tx.Time().UnixNano()
+			if was := people.Value(tx, address); was.Gone != "" {
 				p.Since = was.Since
 			}
 		}
-		tx.Save(people, key, p)
+		people.Put(tx, address, p)
 	}
 	return nil
 }
@@ -269,10 +252,10 @@ func setStatus(tx *fsm.Tx, body *syncpb.Status) error {
 		return badSource(body.Source)
 	}
 	if body.Losses == 0 {
-		tx.Delete(about, confirmedKey(body.Source))
+		about.Delete(tx, confirmedKey(body.Source))
 	}
 	body.Time = tx.Time().UnixNano()
-	tx.Save(about, statusKey(body.Source), body)
+	statuses.Put(tx, statusKey(body.Source), body)
 	return nil
 }
 
@@ -280,6 +263,6 @@ func confirm(tx *fsm.Tx, body *syncpb.Confirm) error {
 	if strings.Contains(body.Source, "\x00") {
 		return badSource(body.Source)
 	}
-	tx.Save(about, confirmedKey(body.Source), body)
+	confirmations.Put(tx, confirmedKey(body.Source), body)
 	return nil
 }

@@ -16,8 +16,8 @@ import (
 // MaxText is the size limit of one field, in bytes.
 const MaxText = 256
 
-// Table has the details: user → Row.
-var Table = fsm.NewTable[[]byte, []byte]("details.details", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(log.Departments)
+// Table has the details of each user.
+var Table = fsm.NewTable[string, *detailspb.Row]("details.details", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(log.Departments)
 
 // Module returns the module of users' details.
 func Module() fsm.Module {
@@ -35,7 +35,7 @@ func Module() fsm.Module {
 func restoreUser(tx *fsm.Tx, alias, name string) error {
 	for _, k := range user.TakeKept(tx, alias, Table.Name()) {
 		if k.Key == name || tx.Version() >= log.RestoredDetails {
-			tx.Put(Table, []byte(name), k.Value)
+			Table.Bytes().Put(tx, []byte(name), k.Value)
 		}
 	}
 	return nil
@@ -83,17 +83,13 @@ func SetEntry(changes ...Change) *log.Entry {
 }
 
 // Get returns a user's details.
-func Get(r fsm.Reader, name string) Details {
-	var row detailspb.Row
-	fsm.Load(r, Table, []byte(name), &row)
-	return detailsOf(&row)
-}
+func Get(r fsm.Reader, name string) Details { return detailsOf(Table.Value(r, name)) }
 
 // All returns the details of all users who have any, by JID.
 func All(r fsm.Reader) map[string]Details {
 	all := map[string]Details{}
-	for name, row := range fsm.Rows[detailspb.Row](r, Table, nil) {
-		all[string(name)] = detailsOf(row)
+	for name, row := range Table.All(r) {
+		all[name] = detailsOf(row)
 	}
 	return all
 }
@@ -112,15 +108,15 @@ func set(tx *fsm.Tx, body *detailspb.Set) error {
 			return errTooLong.New(c.User)
 		case !user.Exists(tx, c.User):
 		case d.IsEmpty():
-			tx.Delete(Table, []byte(c.User))
+			Table.Delete(tx, c.User)
 		default:
-			tx.Save(Table, []byte(c.User), c.Row)
+			Table.Put(tx, c.User, c.Row)
 		}
 	}
 	return nil
 }
 
 func deleteUser(tx *fsm.Tx, name string) error {
-	tx.Delete(Table, []byte(name))
+	Table.Delete(tx, name)
 	return nil
 }

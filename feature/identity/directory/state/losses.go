@@ -17,10 +17,9 @@ import (
 const MaxLossWindow = 30 * 24 * time.Hour
 
 // The counts are one row of a table of the groups module.
-var (
-	head      = groups.Revisions
-	lossesKey = []byte("losses")
-)
+var losses = groups.Revisions.As[string, *directorypb.LossesRow]()
+
+const lossesKey = "losses"
 
 // Module returns the module of LDAP user synchronization.
 func Module() fsm.Module {
@@ -35,8 +34,7 @@ func LossesEntry(suspended, held int, confirmed bool) *log.Entry {
 
 // Losses returns how many users were suspended without confirmation after a time, and how many await confirmation.
 func Losses(r fsm.Reader, after time.Time) (recent, held int) {
-	var row directorypb.LossesRow
-	fsm.Load(r, head, lossesKey, &row)
+	row := losses.Value(r, lossesKey)
 	for _, s := range row.Recent {
 		if s.Time > after.UnixNano() {
 			recent += int(s.Users)
@@ -46,13 +44,13 @@ func Losses(r fsm.Reader, after time.Time) (recent, held int) {
 }
 
 func recordLosses(tx *fsm.Tx, body *directorypb.RecordLosses) error {
-	var row directorypb.LossesRow
-	fsm.Load(tx, head, lossesKey, &row)
-	if row.Held = body.Held; body.Suspended > 0 {
+	row := losses.Value(tx, lossesKey)
+	row.Held = body.Held
+	if body.Suspended > 0 {
 		row.Recent = append(row.Recent, &directorypb.Suspension{Time: tx.Time().UnixNano(), Users: body.Suspended})
 	}
 	oldest := tx.Time().Add(-MaxLossWindow).UnixNano()
 	row.Recent = slices.DeleteFunc(row.Recent, func(s *directorypb.Suspension) bool { return body.Confirmed || s.Time < oldest })
-	tx.Save(head, lossesKey, &row)
+	losses.Put(tx, lossesKey, row)
 	return nil
 }

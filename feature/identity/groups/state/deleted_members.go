@@ -2,8 +2,8 @@ package state
 
 import (
 	"slices"
+	"strings"
 
-	"muster/feature/identity/groups/state/groupspb"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -11,7 +11,7 @@ import (
 )
 
 // formerGroups outlives an account, as its room messages do, to which ethical walls still apply.
-var formerGroups = fsm.NewTable[[]byte, []byte]("groups.former", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.FormerGroups) // user.ReleaseKey of the alias → fsm.Key of the IDs
+var formerGroups = fsm.NewTable[[]byte, string]("groups.former", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(log.FormerGroups) // user.ReleaseKey of the alias → the IDs, separated by zero bytes
 
 // recordFormerGroups is fsm.Module.UserDeleting. name is an alias if the account was deleted earlier.
 func recordFormerGroups(tx *fsm.Tx, name string) error {
@@ -33,15 +33,15 @@ func keepOnlyIDs(tx *fsm.Tx, name, alias string) {
 }
 
 func putFormerGroups(tx *fsm.Tx, alias string, ids []string) {
-	tx.Put(formerGroups, user.ReleaseKey(alias), fsm.Key(ids...))
+	formerGroups.Put(tx, user.ReleaseKey(alias), strings.Join(ids, "\x00"))
 }
 
 func migrateFormerGroups(tx *fsm.Tx, from log.ClusterVersion) {
 	if from >= log.FormerGroups || !cluster.AtLeast(tx, log.FormerGroups) {
 		return
 	}
-	for _, alias := range fsm.Keys(tx, user.DeletedTable, nil) {
-		putFormerGroups(tx, string(alias), user.KeptKeys(tx, string(alias), keptGroups))
+	for alias := range user.DeletedTable.Keys(tx) {
+		putFormerGroups(tx, alias, user.KeptKeys(tx, alias, keptGroups))
 	}
 }
 
@@ -49,8 +49,8 @@ func migrateFormerGroups(tx *fsm.Tx, from log.ClusterVersion) {
 // They are unknown if the account was erased below log.FormerGroups.
 func OfDeleted(r fsm.Reader, name string) (ids []string, known bool) {
 	alias := user.OwnerName(r, name)
-	if row, ok := r.Get(formerGroups, user.ReleaseKey(alias)); ok {
-		return slices.DeleteFunc(fsm.SplitKey(row), func(id string) bool { return id == "" }), true
+	if row, ok := formerGroups.Get(r, user.ReleaseKey(alias)); ok {
+		return strings.FieldsFunc(row, func(c rune) bool { return c == 0 }), true
 	}
 
 	ids = user.KeptKeys(r, alias, keptGroups)
@@ -62,10 +62,7 @@ func OfDeleted(r fsm.Reader, name string) (ids []string, known bool) {
 func RestorableMembers(r fsm.Reader) map[string][]Member {
 	all := map[string][]Member{}
 	user.EachKept(r, keptGroups, func(alias, id string, value []byte) {
-		var kept groupspb.Kept
-		fsm.Decode(Members, value, &kept)
-
-		m := memberOf(kept.Member)
+		m := memberOf(keptMemberships.Decode(value).Member)
 		m.JID = alias
 		all[id] = append(all[id], m)
 	})

@@ -20,9 +20,9 @@ const MaxFollowedMembers = 5000
 
 // Tables of the followed groups.
 var (
-	Followed    = fsm.NewTable[[]byte, []byte]("groups.followed", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(log.Departments)       // group ID → FollowedRow
-	Followers   = fsm.NewTable[[]byte, []byte]("groups.followers", fsm.ByKey(2, fsm.WithAccount, fsm.Shown)).Since(log.Departments)       // group ID, user → empty
-	followLinks = fsm.NewTable[[]byte, []byte]("groups.follow-links", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(log.Departments) // user → FollowLinks
+	Followed    = fsm.NewTable[string, *groupspb.FollowedRow]("groups.followed", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(log.Departments) // by group ID
+	Followers   = fsm.NewTable[MemberKey, fsm.None]("groups.followers", fsm.ByKey(2, fsm.WithAccount, fsm.Shown)).Since(log.Departments)
+	followLinks = fsm.NewTable[string, *groupspb.FollowLinks]("groups.follow-links", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(log.Departments)
 )
 
 // Access is what the followers of a group get. The values are stored.
@@ -57,22 +57,27 @@ func HasPublicID(r fsm.Reader, name, publicID string) bool {
 	return slices.ContainsFunc(Of(r, name), func(id string) bool { return PublicID(id) == publicID && Grants(r, id, name) })
 }
 
-// DecodeView reads a row of Followed, which may be nil.
-func DecodeView(key, value []byte) View {
-	var row groupspb.FollowedRow
-	fsm.Decode(Followed, value, &row)
-	return View{string(key), row.Name, row.Members, Access(row.Access), row.Oversized}
+// DecodeViews returns a view before and after a change of Followed. One that does not exist has only its ID.
+func DecodeViews(c fsm.Change) (before, after View) {
+	id := Followed.KeyOf(c)
+	old, _ := Followed.Before(c)
+	next, _ := Followed.After(c)
+	return viewOf(id, old), viewOf(id, next)
+}
+
+func viewOf(id string, row *groupspb.FollowedRow) View {
+	return View{id, row.Name, row.Members, Access(row.Access), row.Oversized}
 }
 
 // ViewOf returns the view of a group that has followers.
 func ViewOf(r fsm.Reader, id string) (View, bool) {
-	value, ok := r.Get(Followed, []byte(id))
-	return DecodeView([]byte(id), value), ok
+	row, ok := Followed.Get(r, id)
+	return viewOf(id, row), ok
 }
 
 // FollowedBy returns the groups that a user follows, in order of ID. It is quick if there are none.
 func FollowedBy(r fsm.Reader, name string) (all []View) {
-	for _, id := range linksOf(r, name).Follows {
+	for _, id := range followLinks.Value(r, name).Follows {
 		v, _ := ViewOf(r, id)
 		all = append(all, v)
 	}
@@ -81,25 +86,25 @@ func FollowedBy(r fsm.Reader, name string) (all []View) {
 
 // FollowersOf returns the followers of a group.
 func FollowersOf(r fsm.Reader, id string) (all []string) {
-	for _, key := range fsm.Keys(r, Followers, fsm.Prefix(id)) {
-		all = append(all, string(key[len(id)+1:]))
+	for key := range Followers.Keys(r, id) {
+		all = append(all, key.JID)
 	}
 	return all
 }
 
 // ShownIn returns the IDs of the groups whose followers have at least some access to a user. It is quick if there are none.
 func ShownIn(r fsm.Reader, name string, least Access) []string {
-	return slices.DeleteFunc(linksOf(r, name).ShownIn, func(id string) bool { return AccessTo(r, id) < least })
+	return slices.DeleteFunc(followLinks.Value(r, name).ShownIn, func(id string) bool { return AccessTo(r, id) < least })
 }
 
 // FollowsWithPresence reports whether a watcher follows a group that gives the presence of a subject.
 func FollowsWithPresence(r fsm.Reader, watcher, subject string) bool {
-	follows := linksOf(r, watcher).Follows
+	follows := followLinks.Value(r, watcher).Follows
 	if len(follows) == 0 {
 		return false
 	}
 
-	return slices.ContainsFunc(linksOf(r, subject).ShownIn, func(id string) bool {
+	return slices.ContainsFunc(followLinks.Value(r, subject).ShownIn, func(id string) bool {
 		return slices.Contains(follows, id) && AccessTo(r, id) == NamesAndPresence
 	})
 }
@@ -110,11 +115,12 @@ const (
 	oversizedField = 4
 )
 
+var encodedViews = Followed.As[string, []byte]()
+
 // AccessTo returns what a group's followers get in effect, without decoding its members.
 func AccessTo(r fsm.Reader, id string) Access {
 	var v View
-	row, _ := r.Get(Followed, []byte(id))
-	fsm.EachField(Followed, row, func(f fsm.Field) {
+	fsm.EachField(Followed, encodedViews.Value(r, id), func(f fsm.Field) {
 		switch f.Number {
 		case accessField:
 			v.Access = Access(f.Varint)
@@ -129,21 +135,11 @@ func AccessTo(r fsm.Reader, id string) Access {
 	return min(v.Access, NamesOnly)
 }
 
-func linksOf(r fsm.Reader, name string) *groupspb.FollowLinks {
-	row := new(groupspb.FollowLinks)
-	fsm.Load(r, followLinks, []byte(name), row)
-	return row
-}
-
 func changeLinks(tx *fsm.Tx, name string, change func(*groupspb.FollowLinks)) {
-	row := linksOf(tx, name)
+	row := followLinks.Value(tx, name)
 	change(row)
 
-	if len(row.Follows)+len(row.ShownIn) == 0 {
-		tx.Delete(followLinks, []byte(name))
-		return
-	}
-	tx.Save(followLinks, []byte(name), row)
+	followLinks.PutOrDelete(tx, name, row, len(row.Follows)+len(row.ShownIn) > 0)
 }
 
 // withElement adds an element to a sorted set, or removes it.
@@ -159,8 +155,8 @@ func withElement(set []string, element string, wanted bool) []string {
 
 // Follow makes a user follow a group that exists. access applies if the group has no follower yet.
 func Follow(tx *fsm.Tx, name, id string, access Access) {
-	if _, followed := tx.Get(Followed, []byte(id)); !followed {
-		row, _ := loadGroup(tx, id)
+	if !Followed.Has(tx, id) {
+		row := Groups.Value(tx, id)
 		saveView(tx, View{ID: id}, projected(tx, View{ID: id, Access: access}, row))
 	}
 	setFollower(tx, name, id, true)
@@ -170,29 +166,20 @@ func Follow(tx *fsm.Tx, name, id string, access Access) {
 func Unfollow(tx *fsm.Tx, name, id string) {
 	setFollower(tx, name, id, false)
 
-	last := true
-	tx.Scan(Followers, fsm.Prefix(id), nil, func(_, _ []byte) bool {
-		last = false
-		return false
-	})
-	if last {
+	if Followers.Range(tx, id).Empty() {
 		deleteView(tx, id)
 	}
 }
 
 func setFollower(tx *fsm.Tx, name, id string, follows bool) {
-	if follows {
-		tx.Put(Followers, fsm.Key(id, name), nil)
-	} else {
-		tx.Delete(Followers, fsm.Key(id, name))
-	}
+	Followers.PutOrDelete(tx, MemberKey{id, name}, fsm.None{}, follows)
 	changeLinks(tx, name, func(row *groupspb.FollowLinks) { row.Follows = withElement(row.Follows, id, follows) })
 }
 
 // SetAccess changes what the followers of a group get, if it has any.
 func SetAccess(tx *fsm.Tx, id string, access Access) {
 	if old, followed := ViewOf(tx, id); followed {
-		row, _ := loadGroup(tx, id)
+		row := Groups.Value(tx, id)
 		next := old
 		next.Access = access
 		saveView(tx, old, projected(tx, next, row))
@@ -234,7 +221,7 @@ func followedMembers(r fsm.Reader, id string) (all []string) {
 
 // TooLargeToFollow reports whether a group exceeds MaxFollowedMembers. It is quick for a smaller one.
 func TooLargeToFollow(r fsm.Reader, id string) bool {
-	row, _ := loadGroup(r, id)
+	row := Groups.Value(r, id)
 	return row.Members > MaxFollowedMembers && len(followedMembers(r, id)) > MaxFollowedMembers
 }
 
@@ -251,7 +238,7 @@ func saveView(tx *fsm.Tx, old, next View) {
 
 	same := old.Name == next.Name && old.Access == next.Access && old.Oversized == next.Oversized
 	if !same || !slices.Equal(old.Members, next.Members) {
-		tx.Save(Followed, []byte(next.ID), &groupspb.FollowedRow{Name: next.Name, Members: next.Members, Access: uint32(next.Access), Oversized: next.Oversized})
+		Followed.Put(tx, next.ID, &groupspb.FollowedRow{Name: next.Name, Members: next.Members, Access: uint32(next.Access), Oversized: next.Oversized})
 	}
 }
 
@@ -266,12 +253,12 @@ func deleteView(tx *fsm.Tx, id string) {
 		setFollower(tx, name, id, false)
 	}
 	saveView(tx, old, View{ID: id})
-	tx.Delete(Followed, []byte(id))
+	Followed.Delete(tx, id)
 }
 
 // moveInViews gives another JID a user's place as a member and as a follower; "" ends both.
 func moveInViews(tx *fsm.Tx, from, to string) {
-	links := linksOf(tx, from)
+	links := followLinks.Value(tx, from)
 	for _, id := range links.ShownIn {
 		old, _ := ViewOf(tx, id)
 		next := old
@@ -290,15 +277,15 @@ func moveInViews(tx *fsm.Tx, from, to string) {
 const keptFollows = "follows" // group ID → log index of the group's creation
 
 func retainFollows(tx *fsm.Tx, name, alias string) {
-	for _, id := range linksOf(tx, name).Follows {
-		row, _ := loadGroup(tx, id)
+	for _, id := range followLinks.Value(tx, name).Follows {
+		row := Groups.Value(tx, id)
 		user.Keep(tx, alias, keptFollows, id, binary.BigEndian.AppendUint64(nil, row.Created))
 	}
 }
 
 func restoreFollows(tx *fsm.Tx, alias, name string) {
 	for _, k := range user.TakeKept(tx, alias, keptFollows) {
-		if row, exists := loadGroup(tx, k.Key); exists && row.Created == binary.BigEndian.Uint64(k.Value) {
+		if row, exists := Groups.Get(tx, k.Key); exists && row.Created == binary.BigEndian.Uint64(k.Value) {
 			Follow(tx, name, k.Key, NoAccess) // until the following feature has checked the group
 		}
 	}

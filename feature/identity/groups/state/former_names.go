@@ -26,7 +26,7 @@ func recordName(row *groupspb.GroupRow, before string) {
 
 // NamesSince returns a name that a group has or had, and its later names before the present one.
 func NamesSince(r fsm.Reader, id, name string) []string {
-	row, _ := loadGroup(r, id)
+	row := Groups.Value(r, id)
 	if name == id || strings.EqualFold(name, row.Name) {
 		return []string{name}
 	}
@@ -37,7 +37,7 @@ func NamesSince(r fsm.Reader, id, name string) []string {
 
 // GrantedAs returns the former names under which a group has had its present role or right to create rooms.
 func GrantedAs(r fsm.Reader, id string) []string {
-	if row, _ := loadGroup(r, id); row.GrantedAs != "" {
+	if row := Groups.Value(r, id); row.GrantedAs != "" {
 		return NamesSince(r, id, row.GrantedAs)
 	}
 	return nil

@@ -14,8 +14,17 @@ import (
 // Ethical walls judge a message by the groups that its author had at the time. A membership without a row has lasted
 // since before log.MembershipPeriods. The rows follow the account, and its erasure leaves only their IDs in formerGroups.
 
-// periods maps the user.ReleaseKey of a JID or alias, and a group ID, to the times of joining and leaving in turn.
-var periods = fsm.NewTable[[]byte, []byte]("groups.periods", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(log.MembershipPeriods)
+var periods = fsm.NewTable[periodKey, periodTimes]("groups.periods", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(log.MembershipPeriods)
+
+type periodKey struct {
+	User  [16]byte // userKey of a JID or alias
+	Group string
+}
+
+func userKey(name string) [16]byte { return [16]byte(user.ReleaseKey(name)) }
+
+// periodTimes are the times of joining and leaving in turn, in Unix nanoseconds.
+type periodTimes []int64
 
 // maxPeriods bounds the periods of one user in one group. Beyond it the oldest two are merged.
 const maxPeriods = 32
@@ -30,14 +39,11 @@ type Period struct {
 	From, Until time.Time // zero: since ever, and still
 }
 
-func periodKey(name, id string) []byte { return append(user.ReleaseKey(name), id...) }
-
 // Periods returns the recorded periods of a JID or an alias.
 func Periods(r fsm.Reader, name string) (all []Period) {
-	prefix := user.ReleaseKey(name)
-	r.Scan(periods, prefix, nil, func(k, v []byte) bool {
-		for pair := range slices.Chunk(decodeTimes(v), 2) {
-			p := Period{Group: string(k[len(prefix):])}
+	for key, times := range periods.Range(r).Under(userKey(name)).All() {
+		for pair := range slices.Chunk(times, 2) {
+			p := Period{Group: key.Group}
 			if pair[0] != 0 {
 				p.From = time.Unix(0, pair[0])
 			}
@@ -46,8 +52,7 @@ func Periods(r fsm.Reader, name string) (all []Period) {
 			}
 			all = append(all, p)
 		}
-		return true
-	})
+	}
 	return all
 }
 
@@ -58,8 +63,8 @@ func NotePeriod(tx *fsm.Tx, name, id string, joined bool) {
 		return
 	}
 
-	row, _ := tx.Get(periods, periodKey(name, id))
-	times := decodeTimes(row)
+	key := periodKey{userKey(name), id}
+	times := periods.Value(tx, key)
 	switch open := len(times)%2 == 1; {
 	case open && joined:
 		return
@@ -71,7 +76,7 @@ func NotePeriod(tx *fsm.Tx, name, id string, joined bool) {
 	if len(times) > 2*maxPeriods {
 		times = slices.Delete(times, 1, 3)
 	}
-	tx.Put(periods, periodKey(name, id), encodeTimes(times))
+	periods.Put(tx, key, times)
 }
 
 // noteChange is NotePeriod for a member who is about to be put, or with nil removed. A presumed membership has no
@@ -91,33 +96,28 @@ func noteChange(tx *fsm.Tx, id, name string, next *Member) {
 
 // movePeriods moves a user's rows to another JID. Where that has a row, as a user's duplicate can, one period spans both.
 func movePeriods(tx *fsm.Tx, from, to string) {
-	prefix := user.ReleaseKey(from)
-	for _, key := range fsm.Keys(tx, periods, prefix) {
-		row, _ := tx.Get(periods, key)
-		target := periodKey(to, string(key[len(prefix):]))
-		if other, taken := tx.Get(periods, target); taken {
-			row = encodeTimes([]int64{0, slices.Max(slices.Concat(decodeTimes(row), decodeTimes(other)))})
+	for key, times := range periods.Range(tx).Under(userKey(from)).All() {
+		target := periodKey{userKey(to), key.Group}
+		if other, taken := periods.Get(tx, target); taken {
+			times = periodTimes{0, slices.Max(slices.Concat(times, other))}
 		}
-		tx.Delete(periods, key)
-		tx.Put(periods, target, row)
+		periods.Delete(tx, key)
+		periods.Put(tx, target, times)
 	}
 }
 
 // erasePeriods deletes a user's rows, and returns the IDs of their groups.
 func erasePeriods(tx *fsm.Tx, name string) (ids []string) {
-	prefix := user.ReleaseKey(name)
-	for _, key := range fsm.Keys(tx, periods, prefix) {
-		ids = append(ids, string(key[len(prefix):]))
-		tx.Delete(periods, key)
+	for key := range periods.Range(tx).Under(userKey(name)).Keys() {
+		ids = append(ids, key.Group)
+		periods.Delete(tx, key)
 	}
 	return ids
 }
 
 // redatePeriods is fsm.Module.Redate. A move that lies in the future would put new messages on the old side.
 func redatePeriods(tx *fsm.Tx, now time.Time) (more bool, _ error) {
-	for _, key := range fsm.Keys(tx, periods, nil) {
-		row, _ := tx.Get(periods, key)
-		times := decodeTimes(row)
+	for key, times := range periods.All(tx) {
 		if slices.Max(times) <= now.UnixNano() {
 			continue
 		}
@@ -125,20 +125,21 @@ func redatePeriods(tx *fsm.Tx, now time.Time) (more bool, _ error) {
 		for i := range times {
 			times[i] = min(times[i], now.UnixNano())
 		}
-		tx.Put(periods, key, encodeTimes(times))
+		periods.Put(tx, key, times)
 	}
 	return false, nil
 }
 
-func decodeTimes(row []byte) (times []int64) {
+// DecodeStored implements fsm.Encoding.
+func (times *periodTimes) DecodeStored(row []byte) {
 	for b := range slices.Chunk(row, 8) {
-		times = append(times, int64(binary.BigEndian.Uint64(b)))
+		*times = append(*times, int64(binary.BigEndian.Uint64(b)))
 	}
-	return times
 }
 
-func encodeTimes(times []int64) (row []byte) {
-	for _, t := range times {
+// EncodeStored implements fsm.Encoding.
+func (times *periodTimes) EncodeStored() (row []byte) {
+	for _, t := range *times {
 		row = binary.BigEndian.AppendUint64(row, uint64(t))
 	}
 	return row

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"muster/feature/identity/groups/state/groupspb"
 	"muster/fsm"
 	"muster/internal/operation"
 )
@@ -10,9 +9,8 @@ import (
 func laterRevocation(h fsm.History, c fsm.Change) (none fsm.Revocation) {
 	switch c.Table {
 	case Groups:
-		var later groupspb.GroupRow
-		fsm.Decode(Groups, c.After, &later)
-		if g, _ := Get(h.Restored, string(c.Key)); g.Role != "" && g.Role != operation.Role(later.Role) {
+		later, _ := Groups.After(c)
+		if g, _ := Get(h.Restored, Groups.KeyOf(c)); g.Role != "" && g.Role != operation.Role(later.Role) {
 			return fsm.Revokes(g.Name, "the group lost the role "+string(g.Role), Update{ID: g.ID, Role: new(operation.Role)}.Entry())
 		}
 	case Members:

@@ -22,11 +22,11 @@ func TestRestoreRepeatsTheLossOfARole(t *testing.T) {
 		live.Must(grant.Entry())
 		c := fsm.Change{Table: table, Key: []byte(id)}
 		if table == state.Members {
-			c.Key = fsm.Key(id, people[0])
+			c.Key = state.Members.EncodeKey(state.MemberKey{Group: id, JID: people[0]})
 		}
-		c.Before, _ = live.M.Get(table, c.Key)
+		c.Before, _ = table.Bytes().Get(live.M, c.Key)
 		live.Must(later.Entry())
-		c.After, _ = live.M.Get(table, c.Key)
+		c.After, _ = table.Bytes().Get(live.M, c.Key)
 		r := state.Module().Revoked(fsm.History{Restored: restored.M, Later: live.M, JID: func(name string) string { return name }}, c)
 		if len(r.Entries) == 0 || roles.Get(restored.M, people[0]) != operation.HelpDesk {
 			t.Fatalf("%s: %+v", table.Name(), r)

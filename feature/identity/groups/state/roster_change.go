@@ -17,11 +17,11 @@ func DecodeChange(c fsm.Change) (ch Change, ok bool) {
 	if c.Table != Rosters {
 		return ch, false
 	}
-	if c.Before != nil {
-		ch.Before = decode(c.Key, c.Before)
+	if row, ok := Rosters.Before(c); ok {
+		ch.Before = decode(Rosters.KeyOf(c), row)
 	}
-	if c.After != nil {
-		ch.After = decode(c.Key, c.After)
+	if row, ok := Rosters.After(c); ok {
+		ch.After = decode(Rosters.KeyOf(c), row)
 	}
 	return ch, true
 }

@@ -25,22 +25,15 @@ const (
 
 // GroupsInRoster returns the groups in a user's roster. It is quick if there are none.
 func GroupsInRoster(r fsm.Reader, who jid.JID) (all RosterGroups) {
-	for _, m := range load(r, who.Bare().String()).Groups {
-		if row, ok := r.Get(Rosters, []byte(m.Id)); ok {
+	for _, m := range people.Value(r, who.Bare().String()).Groups {
+		if row, ok := encodedRosters.Get(r, m.Id); ok {
 			all = append(all, encodedGroup{m.Id, m.Name, row})
 		}
 	}
 	return all
 }
 
-func revisionOf(row []byte) (revision uint64) {
-	fsm.EachField(Rosters, row, func(f fsm.Field) {
-		if f.Number == revisionField {
-			revision = f.Varint
-		}
-	})
-	return revision
-}
+func revisionOf(row []byte) uint64 { return fsm.FindField(Rosters, row, revisionField).Varint }
 
 // Key identifies the groups with their present members.
 func (gs RosterGroups) Key() string {

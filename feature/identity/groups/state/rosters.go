@@ -21,17 +21,21 @@ const (
 
 // Tables of the roster view.
 var (
-	Rosters   = fsm.NewTable[[]byte, []byte]("directory.groups", fsm.Naming(fsm.WithAccount, fsm.Internal))   // group ID → RosterRow
-	people    = fsm.NewTable[[]byte, []byte]("directory.people", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)) // user → PersonRow
-	Revisions = fsm.NewTable[[]byte, []byte]("directory.head", fsm.Impersonal)                                // headKey → Head; in a log record, its change precedes those of Rosters
+	Rosters   = fsm.NewTable[string, *groupspb.RosterRow]("directory.groups", fsm.Naming(fsm.WithAccount, fsm.Internal)) // by group ID
+	people    = fsm.NewTable[string, *groupspb.PersonRow]("directory.people", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))
+	Revisions = fsm.NewTable[string, []byte]("directory.head", fsm.Impersonal) // in a log record, its change precedes those of Rosters
 )
 
-var headKey = []byte("last")
+var (
+	encodedRosters = Rosters.As[string, []byte]()
+	head           = Revisions.As[string, *groupspb.Head]() // at headKey; feature/identity/directory/state has another row
+)
+
+const headKey = "last"
 
 // DecodeRevision returns the last revision of a log record from a change of Revisions. A deleted group has no row to hold its own.
 func DecodeRevision(c fsm.Change) uint64 {
-	var row groupspb.Head
-	fsm.Decode(Revisions, c.After, &row)
+	row, _ := head.After(c)
 	return row.Revision
 }
 
@@ -50,28 +54,30 @@ func (g *Roster) Has(address string) bool {
 
 // EachRoster calls fn for each group in rosters, in order of id, until it returns false.
 func EachRoster(r fsm.Reader, fn func(Roster) bool) {
-	r.Scan(Rosters, nil, nil, func(k, v []byte) bool { return fn(decode(k, v)) })
+	for id, row := range Rosters.All(r) {
+		if !fn(decode(id, row)) {
+			return
+		}
+	}
 }
 
 // RosterOf returns a group as rosters show it.
 func RosterOf(r fsm.Reader, id string) (Roster, bool) {
-	v, ok := r.Get(Rosters, []byte(id))
+	row, ok := Rosters.Get(r, id)
 	if !ok {
 		return Roster{}, false
 	}
-	return decode([]byte(id), v), true
+	return decode(id, row), true
 }
 
-func decode(k, v []byte) Roster {
-	var row groupspb.RosterRow
-	fsm.Decode(Rosters, v, &row)
-	return Roster{ID: string(k), Name: row.Name, Members: row.Members, Revision: row.Revision}
+func decode(id string, row *groupspb.RosterRow) Roster {
+	return Roster{id, row.Name, row.Members, row.Revision}
 }
 
 // RostersOf returns the groups in a user's roster. It is quick if there are none.
 func RostersOf(r fsm.Reader, who jid.JID) []Roster {
 	var all []Roster
-	for _, m := range load(r, who.Bare().String()).Groups {
+	for _, m := range people.Value(r, who.Bare().String()).Groups {
 		if g, ok := RosterOf(r, m.Id); ok {
 			all = append(all, g)
 		}
@@ -88,11 +94,11 @@ func SharedBeside(r fsm.Reader, ch *Change, a, b jid.JID) []string {
 }
 
 func shared(r fsm.Reader, a, b jid.JID, but string) (names []string) {
-	first := load(r, a.Bare().String())
+	first := people.Value(r, a.Bare().String())
 	if len(first.Groups) == 0 || a.Bare() == b.Bare() {
 		return nil
 	}
-	second := load(r, b.Bare().String())
+	second := people.Value(r, b.Bare().String())
 	for _, m := range second.Groups {
 		if m.Id != but && slices.ContainsFunc(first.Groups, func(o *groupspb.Membership) bool { return o.Id == m.Id }) {
 			names = append(names, m.Name)
@@ -104,20 +110,12 @@ func shared(r fsm.Reader, a, b jid.JID, but string) (names []string) {
 
 // Revision returns that of the last change of what somebody has from groups; 0 if there never was anything.
 func Revision(r fsm.Reader, who jid.JID) uint64 {
-	row := load(r, who.Bare().String())
+	row := people.Value(r, who.Bare().String())
 	last := row.Revision
 	for _, m := range row.Groups {
-		if group, ok := r.Get(Rosters, []byte(m.Id)); ok {
-			last = max(last, revisionOf(group))
-		}
+		last = max(last, revisionOf(encodedRosters.Value(r, m.Id)))
 	}
 	return last
-}
-
-func load(r fsm.Reader, address string) *groupspb.PersonRow {
-	var row groupspb.PersonRow
-	fsm.Load(r, people, []byte(address), &row)
-	return &row
 }
 
 // replace writes a group, and what its people know of it. Nothing is written if nothing changes.
@@ -137,15 +135,15 @@ func replace(tx *fsm.Tx, old, next *Roster) {
 		}
 	}
 	if len(next.Members) == 0 {
-		tx.Delete(Rosters, []byte(next.ID))
+		Rosters.Delete(tx, next.ID)
 		return
 	}
-	tx.Save(Rosters, []byte(next.ID), &groupspb.RosterRow{Name: next.Name, Members: next.Members, Revision: revision})
+	Rosters.Put(tx, next.ID, &groupspb.RosterRow{Name: next.Name, Members: next.Members, Revision: revision})
 }
 
 // note changes a person's row.
 func note(tx *fsm.Tx, who string, g *Roster, member bool, revision uint64) {
-	row := load(tx, who)
+	row := people.Value(tx, who)
 	row.Groups = slices.DeleteFunc(row.Groups, func(m *groupspb.Membership) bool { return m.Id == g.ID })
 	if member {
 		at, _ := slices.BinarySearchFunc(row.Groups, g.ID, func(m *groupspb.Membership, id string) int {
@@ -160,27 +158,26 @@ func note(tx *fsm.Tx, who string, g *Roster, member bool, revision uint64) {
 		row.Groups = slices.Insert(row.Groups, at, &groupspb.Membership{Id: g.ID, Name: g.Name})
 	}
 	row.Revision = revision
-	tx.Save(people, []byte(who), row)
+	people.Put(tx, who, row)
 }
 
 func rise(tx *fsm.Tx) uint64 {
-	var row groupspb.Head
-	fsm.Load(tx, Revisions, headKey, &row)
+	row := head.Value(tx, headKey)
 	row.Revision = max(tx.Index(), row.Revision+1) // a record may hold several changes
-	tx.Save(Revisions, headKey, &row)
+	head.Put(tx, headKey, row)
 	return row.Revision
 }
 
 // leaveRosters removes a user from the roster view.
 func leaveRosters(tx *fsm.Tx, name string) error {
-	for _, m := range load(tx, name).Groups {
+	for _, m := range people.Value(tx, name).Groups {
 		if g, ok := RosterOf(tx, m.Id); ok {
 			next := g
 			next.Members = slices.DeleteFunc(slices.Clone(g.Members), func(who string) bool { return who == name })
 			replace(tx, &g, &next)
 		}
 	}
-	tx.Delete(people, []byte(name))
+	people.Delete(tx, name)
 	return nil
 }
 
@@ -236,5 +233,5 @@ func stillShown(r fsm.Reader, id string, users []string) []string {
 
 // InMaxRosters reports whether a user's roster can show no further group.
 func InMaxRosters(r fsm.Reader, name string) bool {
-	return len(load(r, name).Groups) >= MaxRosterGroups
+	return len(people.Value(r, name).Groups) >= MaxRosterGroups
 }

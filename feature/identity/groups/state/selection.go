@@ -27,6 +27,6 @@ func Incarnation(r fsm.Reader, g Group) uint64 {
 		return 0
 	}
 
-	row, _ := loadGroup(r, g.ID)
+	row := Groups.Value(r, g.ID)
 	return row.Created
 }

@@ -24,11 +24,16 @@ const MaxName = 1000
 
 // Tables of this module.
 var (
-	Groups      = fsm.NewTable[[]byte, []byte]("groups.groups", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(Since) // ID → GroupRow, which changes with each member
-	Members     = fsm.NewTable[[]byte, []byte]("groups.members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)    // ID, bare JID → Member
-	memberships = fsm.NewTable[[]byte, []byte]("groups.memberships", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(Since) // bare JID, ID → empty
-	Sources     = fsm.NewTable[[]byte, []byte]("groups.sources", fsm.Impersonal).Since(Since)                               // source → why its synchronization fails
+	Groups      = fsm.NewTable[string, *groupspb.GroupRow]("groups.groups", fsm.Naming(fsm.WithAccount, fsm.Confidential)).Since(Since) // by ID; a row changes with each member
+	Members     = fsm.NewTable[MemberKey, *groupspb.Member]("groups.members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)
+	memberships = fsm.NewTable[membershipKey, fsm.None]("groups.memberships", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(Since)
+	Sources     = fsm.NewTable[string, string]("groups.sources", fsm.Impersonal).Since(Since) // source → why its synchronization fails
 )
+
+// MemberKey names a member or a follower of a group.
+type MemberKey struct{ Group, JID string }
+
+type membershipKey struct{ JID, Group string }
 
 // Module returns the module of groups.
 func Module() fsm.Module {
@@ -136,20 +141,13 @@ type Member struct {
 	deleted uint64 // log index at which a peer cluster deleted the user
 }
 
-func loadGroup(r fsm.Reader, id string) (*groupspb.GroupRow, bool) {
-	row := new(groupspb.GroupRow)
-	return row, fsm.Load(r, Groups, []byte(id), row)
-}
-
 func groupOf(id string, row *groupspb.GroupRow) Group {
 	return Group{id, row.Name, int(row.Members), row.Rostered, row.Oversized, operation.Role(row.Role), row.CreatesRooms, row.Problem, row.Gone, doubtOf(row)}
 }
 
-func decodeMember(name string, value []byte) Member {
-	var row groupspb.Member
-	fsm.Decode(Members, value, &row)
+func decodeMember(name string, row *groupspb.Member) Member {
 	row.Jid = name
-	return memberOf(&row)
+	return memberOf(row)
 }
 
 func memberOf(m *groupspb.Member) Member {

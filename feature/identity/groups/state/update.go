@@ -87,7 +87,7 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 	if err := validate(u); err != nil {
 		return err
 	}
-	row, exists := loadGroup(tx, u.Id)
+	row, exists := Groups.Get(tx, u.Id)
 	if !exists && u.Name == "" {
 		return nil
 	} else if !exists {
@@ -127,7 +127,7 @@ func apply(tx *fsm.Tx, u *groupspb.Update) error {
 	project(tx, u.Id, row)
 	if u.Delete {
 		deleteView(tx, u.Id)
-		tx.Delete(Groups, []byte(u.Id))
+		Groups.Delete(tx, u.Id)
 	} else {
 		save(tx, u.Id, row)
 	}
@@ -147,24 +147,24 @@ func assign[T any](field, value *T) {
 
 func save(tx *fsm.Tx, id string, row *groupspb.GroupRow) {
 	row.Revision = tx.Index()
-	tx.Save(Groups, []byte(id), row)
+	Groups.Put(tx, id, row)
 }
 
 func putMember(tx *fsm.Tx, id string, row *groupspb.GroupRow, m Member) {
-	if _, had := tx.Get(Members, fsm.Key(id, m.JID)); !had {
+	if !Members.Has(tx, MemberKey{id, m.JID}) {
 		row.Members++
-		tx.Put(memberships, fsm.Key(m.JID, id), nil)
+		memberships.Add(tx, membershipKey{m.JID, id})
 	}
 	value := m.encode()
 	value.Jid = ""
-	tx.Save(Members, fsm.Key(id, m.JID), value)
+	Members.Put(tx, MemberKey{id, m.JID}, value)
 }
 
 func removeMember(tx *fsm.Tx, id string, row *groupspb.GroupRow, name string) {
-	if _, had := tx.Get(Members, fsm.Key(id, name)); had {
+	if Members.Has(tx, MemberKey{id, name}) {
 		row.Members--
-		tx.Delete(Members, fsm.Key(id, name))
-		tx.Delete(memberships, fsm.Key(name, id))
+		Members.Delete(tx, MemberKey{id, name})
+		memberships.Delete(tx, membershipKey{name, id})
 	}
 }
 
@@ -178,7 +178,7 @@ func deriveRoles(tx *fsm.Tx, names ...string) error {
 		}
 		var held []operation.Role
 		for _, id := range Of(tx, name) {
-			if row, _ := loadGroup(tx, id); row.Role != "" && Grants(tx, id, name) && (!u.HasPassword() || groupOf(id, row).Source() != LDAP) {
+			if row := Groups.Value(tx, id); row.Role != "" && Grants(tx, id, name) && (!u.HasPassword() || groupOf(id, row).Source() != LDAP) {
 				held = append(held, operation.Role(row.Role))
 			}
 		}
@@ -199,10 +199,6 @@ func SourceEntry(source Source, problem string) *log.Entry {
 }
 
 func setSource(tx *fsm.Tx, body *groupspb.SourceStatus) error {
-	if body.Problem == "" {
-		tx.Delete(Sources, []byte(body.Source))
-	} else {
-		tx.Put(Sources, []byte(body.Source), []byte(body.Problem))
-	}
+	Sources.PutOrDelete(tx, body.Source, body.Problem, body.Problem != "")
 	return nil
 }

@@ -16,7 +16,7 @@ import (
 // eachMembership lets fn change each of a user's groups.
 func eachMembership(tx *fsm.Tx, name string, fn func(id string, row *groupspb.GroupRow, m Member)) {
 	for _, id := range Of(tx, name) {
-		row, _ := loadGroup(tx, id)
+		row := Groups.Value(tx, id)
 		m, _ := MemberOf(tx, id, name)
 		fn(id, row, m)
 		save(tx, id, row)
@@ -108,13 +108,16 @@ func dropPredecessor(tx *fsm.Tx, name string) {
 	})
 }
 
-const keptGroups = "groups" // ID → Kept
+const keptGroups = "groups" // group ID → Kept
+
+// keptMemberships decodes those values.
+var keptMemberships = Members.As[string, *groupspb.Kept]()
 
 func retainUser(tx *fsm.Tx, name, alias string) error {
 	retainFollows(tx, name, alias)
 	movePeriods(tx, name, alias)
 	for _, id := range slices.DeleteFunc(Of(tx, name), IsHolders) { // a restored user is not on duty
-		row, _ := loadGroup(tx, id)
+		row := Groups.Value(tx, id)
 		m, _ := MemberOf(tx, id, name)
 		m.JID = ""
 		kept := &groupspb.Kept{Member: m.encode(), Group: &groupspb.GroupRow{Name: row.Name, Rostered: row.Rostered, Created: row.Created}}
@@ -127,14 +130,13 @@ func retainUser(tx *fsm.Tx, name, alias string) error {
 // restricts the user in a new local group of the same name.
 func restoreUser(tx *fsm.Tx, alias, name string) error {
 	if tx.Version() >= log.FormerGroups {
-		tx.Delete(formerGroups, user.ReleaseKey(alias))
+		formerGroups.Delete(tx, user.ReleaseKey(alias))
 	}
 	dropPredecessor(tx, name)
 	for _, k := range user.TakeKept(tx, alias, keptGroups) {
-		var kept groupspb.Kept
-		fsm.Decode(Members, k.Value, &kept)
+		kept := keptMemberships.Decode(k.Value)
 		m := memberOf(kept.Member)
-		row, exists := loadGroup(tx, k.Key)
+		row, exists := Groups.Get(tx, k.Key)
 		switch g := groupOf(k.Key, row); {
 		case !exists && (g.Source() != Local || !kept.Group.Rostered):
 			continue

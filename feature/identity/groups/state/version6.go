@@ -15,14 +15,13 @@ import (
 
 // Tables of wall groups below Since. They belong to the module of feature/contacts/blocking/state.
 var (
-	WallGroups  = fsm.NewTable[[]byte, []byte]("blocking.wall-groups", fsm.Impersonal).Since(5)                             // name → empty
-	WallMembers = fsm.NewTable[[]byte, []byte]("blocking.wall-members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(5) // group, bare JID → empty
+	WallGroups  = fsm.NewTable[string, fsm.None]("blocking.wall-groups", fsm.Impersonal).Since(5)
+	WallMembers = fsm.NewTable[MemberKey, fsm.None]("blocking.wall-members", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(5) // by the group's name
 )
 
 func earlierGroup(r fsm.Reader, id string) (Group, bool) {
 	if name, ok := strings.CutPrefix(id, wallPrefix); ok {
-		_, ok = r.Get(WallGroups, []byte(name))
-		return Group{ID: id, Name: name, Members: len(earlierMembers(r, id))}, ok
+		return Group{ID: id, Name: name, Members: len(earlierMembers(r, id))}, WallGroups.Has(r, name)
 	}
 	g, ok := RosterOf(r, id)
 	return Group{ID: id, Name: g.Name, Members: len(g.Members), Rostered: ok}, ok
@@ -33,8 +32,8 @@ func earlierGroups(r fsm.Reader) (all []Group) {
 		all = append(all, Group{ID: g.ID, Name: g.Name, Members: len(g.Members), Rostered: true})
 		return true
 	})
-	for _, name := range fsm.Keys(r, WallGroups, nil) {
-		g, _ := earlierGroup(r, WallID(string(name)))
+	for name := range WallGroups.Keys(r) {
+		g, _ := earlierGroup(r, WallID(name))
 		all = append(all, g)
 	}
 	return all
@@ -46,8 +45,8 @@ func earlierMembers(r fsm.Reader, id string) (all []string) {
 		g, _ := RosterOf(r, id)
 		return g.Members
 	}
-	for _, key := range fsm.Keys(r, WallMembers, fsm.Prefix(name)) {
-		all = append(all, string(key[len(name)+1:]))
+	for key := range WallMembers.Keys(r, name) {
+		all = append(all, key.JID)
 	}
 	return all
 }
@@ -64,11 +63,8 @@ func migrate(tx *fsm.Tx, from log.ClusterVersion) {
 		}
 		save(tx, g.ID, row)
 	}
-	for _, t := range []fsm.AnyTable{WallGroups, WallMembers} {
-		for _, key := range fsm.Keys(tx, t, nil) {
-			tx.Delete(t, key)
-		}
-	}
+	WallGroups.DeleteAll(tx)
+	WallMembers.DeleteAll(tx)
 }
 
 // RosterEntry names a rostered group and changes its members, at any cluster version. A group without members is

@@ -13,7 +13,7 @@ import (
 
 // Get returns a group.
 func Get(r fsm.Reader, id string) (Group, bool) {
-	if row, ok := loadGroup(r, id); ok {
+	if row, ok := Groups.Get(r, id); ok {
 		return groupOf(id, row), true
 	}
 	return earlierGroup(r, id)
@@ -24,9 +24,9 @@ func All(r fsm.Reader) (all []Group) {
 	if !Unified(r) {
 		return earlierGroups(r)
 	}
-	for k, row := range fsm.Rows[groupspb.GroupRow](r, Groups, nil) {
-		if !IsHolders(string(k)) {
-			all = append(all, groupOf(string(k), row))
+	for id, row := range Groups.All(r) {
+		if !IsHolders(id) {
+			all = append(all, groupOf(id, row))
 		}
 	}
 	return all
@@ -67,7 +67,11 @@ func EachMember(r fsm.Reader, id, after string, fn func(Member) bool) {
 		}
 		return
 	}
-	r.Scan(Members, fsm.Prefix(id), fsm.Prefix(id, after), func(k, v []byte) bool { return fn(decodeMember(string(k[len(id)+1:]), v)) })
+	for key, row := range Members.Range(r, id).After(MemberKey{id, after}).All() {
+		if !fn(decodeMember(key.JID, row)) {
+			return
+		}
+	}
 }
 
 // JIDs returns the sorted JIDs of all members of a group, including the restricted ones.
@@ -75,17 +79,16 @@ func JIDs(r fsm.Reader, id string) (all []string) {
 	if !Unified(r) {
 		return earlierMembers(r, id)
 	}
-	r.Scan(Members, fsm.Prefix(id), nil, func(k, _ []byte) bool {
-		all = append(all, string(k[len(id)+1:]))
-		return true
-	})
+	for key := range Members.Keys(r, id) {
+		all = append(all, key.JID)
+	}
 	return all
 }
 
 // MemberOf returns a user's membership in a group.
 func MemberOf(r fsm.Reader, id, name string) (Member, bool) {
-	if v, ok := r.Get(Members, fsm.Key(id, name)); ok {
-		return decodeMember(name, v), true
+	if row, ok := Members.Get(r, MemberKey{id, name}); ok {
+		return decodeMember(name, row), true
 	}
 	return Member{JID: name}, !Unified(r) && slices.Contains(earlierMembers(r, id), name)
 }
@@ -98,8 +101,8 @@ func Grants(r fsm.Reader, id, name string) bool {
 
 // Of returns the IDs of a user's groups, including those in which the user is restricted. It requires Since.
 func Of(r fsm.Reader, name string) (ids []string) {
-	for _, key := range fsm.Keys(r, memberships, fsm.Prefix(name)) {
-		ids = append(ids, string(key[len(name)+1:]))
+	for key := range memberships.Keys(r, name) {
+		ids = append(ids, key.Group)
 	}
 	return ids
 }
@@ -107,8 +110,7 @@ func Of(r fsm.Reader, name string) (ids []string) {
 // CreatesRooms reports whether one of a user's groups may create MUC rooms.
 func CreatesRooms(r fsm.Reader, name string) bool {
 	return slices.ContainsFunc(Of(r, name), func(id string) bool {
-		row, _ := loadGroup(r, id)
-		return row.CreatesRooms && Grants(r, id, name)
+		return Groups.Value(r, id).CreatesRooms && Grants(r, id, name)
 	})
 }
 
@@ -124,16 +126,13 @@ func Problem(r fsm.Reader, g Group) string {
 }
 
 // SourceProblem returns why a source's synchronization fails, or "".
-func SourceProblem(r fsm.Reader, source Source) string {
-	problem, _ := r.Get(Sources, []byte(source))
-	return string(problem)
-}
+func SourceProblem(r fsm.Reader, source Source) string { return Sources.Value(r, string(source)) }
 
 // DecodeMember returns the group and the JID of a change of Members, and whether it gave or took the group's rights.
 func DecodeMember(c fsm.Change) (id, name string, changesRights bool) {
-	parts := fsm.SplitKey(c.Key)
-	grants := func(value []byte) bool { return value != nil && !decodeMember("", value).Restricted }
-	return parts[0], parts[1], grants(c.Before) != grants(c.After)
+	key := Members.KeyOf(c)
+	grants := func(row *groupspb.Member, exists bool) bool { return exists && !row.Restricted }
+	return key.Group, key.JID, grants(Members.Before(c)) != grants(Members.After(c))
 }
 
 // Path explains a membership: the user, and the groups from the innermost to g.

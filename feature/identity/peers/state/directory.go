@@ -27,11 +27,11 @@ const (
 )
 
 var (
-	// UserTable maps a bucket and a JID to the IDs of the peers that list the JID, earliest first.
-	UserTable      = fsm.NewTable[[]byte, []byte]("peering.users", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
-	bucketTable    = fsm.NewTable[[]byte, []byte]("peering.buckets", fsm.Impersonal).Since(Since)                               // peer ID, bucket → digest
-	duplicateTable = fsm.NewTable[[]byte, []byte]("peering.duplicates", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since) // JID → empty
-	countTable     = fsm.NewTable[[]byte, []byte]("peering.counts", fsm.Impersonal).Since(Since)                                // peer ID → users; "" → duplicates
+	// UserTable has the IDs of the peers that list a JID, earliest first and separated by spaces.
+	UserTable      = fsm.NewTable[UserKey, string]("peering.users", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
+	bucketTable    = fsm.NewTable[bucketKey, uint64]("peering.buckets", fsm.Impersonal).Since(Since) // digests
+	duplicateTable = fsm.NewTable[string, fsm.None]("peering.duplicates", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)
+	countTable     = fsm.NewTable[string, uint64]("peering.counts", fsm.Impersonal).Since(Since) // peer ID → users; "" → duplicates
 )
 
 // Hash returns a JID's bucket and its term of that bucket's digest.
@@ -40,63 +40,80 @@ func Hash(name string) (bucket int, term uint64) {
 	return int(binary.BigEndian.Uint16(sum[:])) % Buckets, binary.BigEndian.Uint64(sum[8:])
 }
 
-func bucketKey(prefix []byte, bucket int) []byte {
-	return binary.BigEndian.AppendUint16(prefix, uint16(bucket))
+type bucketKey struct {
+	peer   string
+	bucket int
 }
 
-func userKey(name string) []byte {
+// EncodeStored implements fsm.Encoding.
+func (k *bucketKey) EncodeStored() []byte {
+	return binary.BigEndian.AppendUint16([]byte(k.peer), uint16(k.bucket))
+}
+
+// DecodeStored implements fsm.Encoding.
+func (k *bucketKey) DecodeStored(b []byte) {
+	k.peer, k.bucket = string(b[:len(b)-2]), int(binary.BigEndian.Uint16(b[len(b)-2:]))
+}
+
+// UserKey is the key of UserTable.
+type UserKey struct {
+	Bucket [2]byte
+	JID    string
+}
+
+func bucketBytes(bucket int) [2]byte { return [2]byte{byte(bucket >> 8), byte(bucket)} }
+
+func userKey(name string) UserKey {
 	bucket, _ := Hash(name)
-	return append(bucketKey(nil, bucket), name...)
+	return UserKey{bucketBytes(bucket), name}
 }
-
-// UserOf returns the JID in a key of UserTable.
-func UserOf(key []byte) string { return string(key[2:]) }
 
 // Homes returns the IDs of the peers that list a bare JID, earliest first. Removed peers may be among them.
 func Homes(r fsm.Reader, name string) []string {
-	v, _ := r.Get(UserTable, userKey(name))
-	return strings.Fields(string(v))
+	return strings.Fields(UserTable.Value(r, userKey(name)))
 }
 
 // Digests returns the digest of each bucket of a peer's directory.
 func Digests(r fsm.Reader, id string) []uint64 { return digestsIn(r, bucketTable, id) }
 
-func digestsIn(r fsm.Reader, t fsm.AnyTable, id string) []uint64 {
+func digestsIn(r fsm.Reader, t *fsm.Table[bucketKey, uint64], id string) []uint64 {
 	digests := make([]uint64, Buckets)
-	r.Scan(t, []byte(id), nil, func(k, v []byte) bool {
-		digests[binary.BigEndian.Uint16(k[len(id):])] = binary.BigEndian.Uint64(v)
-		return true
-	})
+	for key, digest := range t.Range(r).StartingWith(id).All() {
+		digests[key.bucket] = digest
+	}
 	return digests
 }
 
 // Bucket returns a peer's JIDs in one bucket, sorted.
 func Bucket(r fsm.Reader, id string, bucket int) (names []string) {
-	r.Scan(UserTable, bucketKey(nil, bucket), nil, func(k, v []byte) bool {
-		if strings.Contains(string(v), id) { // IDs have one length, and spaces separate them
-			names = append(names, UserOf(k))
+	for key, homes := range UserTable.Range(r).Under(bucketBytes(bucket)).All() {
+		if strings.Contains(homes, id) { // IDs have one length, and spaces separate them
+			names = append(names, key.JID)
 		}
-		return true
-	})
+	}
 	return names
 }
 
 // Count returns the number of a peer's users.
-func Count(r fsm.Reader, id string) int { return int(number(r, countTable, []byte(id))) }
+func Count(r fsm.Reader, id string) int { return int(countTable.Value(r, id)) }
 
 // CountDuplicates returns the number of JIDs that exist on more than one cluster.
 func CountDuplicates(r fsm.Reader) int { return Count(r, "") }
 
 // Duplicates calls fn for those JIDs in order, starting at from, until it returns false.
 func Duplicates(r fsm.Reader, from string, fn func(name string) bool) {
-	r.Scan(duplicateTable, nil, []byte(from), func(k, _ []byte) bool { return fn(string(k)) })
+	for name := range duplicateTable.Range(r).From(from).Keys() {
+		if !fn(name) {
+			return
+		}
+	}
 }
 
 // Orphans returns the IDs of removed peers that still have users in the directory.
 func Orphans(r fsm.Reader) (ids []string) {
-	for _, key := range fsm.Keys(r, countTable, nil) {
-		if _, ok := r.Get(PeerTable, key); !ok && len(key) > 0 {
-			ids = append(ids, string(key))
+	for id := range countTable.Keys(r) {
+		if id != "" && !PeerTable.Has(r, id) {
+			ids = append(ids, id)
 		}
 	}
 	return ids
@@ -113,20 +130,10 @@ func ValidUser(name string, domains []string) bool {
 	return err == nil && j.Local != "" && j.IsBare() && j.String() == name && slices.Contains(domains, j.Domain)
 }
 
-func number(r fsm.Reader, t fsm.AnyTable, key []byte) uint64 {
-	if v, ok := r.Get(t, key); ok {
-		return binary.BigEndian.Uint64(v)
-	}
-	return 0
-}
-
 // addTo adds modulo 2^64. Zero is stored as no row.
-func addTo(tx *fsm.Tx, t fsm.AnyTable, key []byte, delta uint64) {
-	if sum := number(tx, t, key) + delta; sum == 0 {
-		tx.Delete(t, key)
-	} else {
-		tx.Put(t, key, binary.BigEndian.AppendUint64(nil, sum))
-	}
+func addTo[K any](tx *fsm.Tx, t *fsm.Table[K, uint64], key K, delta uint64) {
+	sum := t.Value(tx, key) + delta
+	t.PutOrDelete(tx, key, sum, sum != 0)
 }
 
 func applyDirectory(tx *fsm.Tx, e *log.Entry, body *peeringpb.Directory) error {
@@ -175,11 +182,11 @@ func applyDirectory(tx *fsm.Tx, e *log.Entry, body *peeringpb.Directory) error {
 	}
 	for bucket, delta := range digests {
 		if delta != 0 {
-			addTo(tx, bucketTable, bucketKey([]byte(body.Id), bucket), delta)
+			addTo(tx, bucketTable, bucketKey{body.Id, bucket}, delta)
 		}
 	}
 	if count != 0 {
-		addTo(tx, countTable, []byte(body.Id), count)
+		addTo(tx, countTable, body.Id, count)
 	}
 	if len(body.Add) > 0 && Count(tx, body.Id) > MaxUsers {
 		return fault.New(fault.TooLarge, "peer.directory", peer.Name, fmt.Sprintf("the peer lists more than %d users", MaxUsers))
@@ -190,7 +197,7 @@ func applyDirectory(tx *fsm.Tx, e *log.Entry, body *peeringpb.Directory) error {
 // directory implements fsm.PeerDirectory.
 type directory struct{}
 
-func (directory) Identity(r fsm.Reader, name string) uint64 { return number(r, grantees, []byte(name)) }
+func (directory) Identity(r fsm.Reader, name string) uint64 { return grantees.Value(r, name) }
 
 func (directory) Unlist(tx *fsm.Tx, id, name string) error {
 	homes := Homes(tx, name)
@@ -203,8 +210,8 @@ func (directory) Unlist(tx *fsm.Tx, id, name string) error {
 		return err
 	}
 	bucket, term := Hash(name)
-	addTo(tx, bucketTable, bucketKey([]byte(id), bucket), -(term + deleteName(tx, id, name)))
-	addTo(tx, countTable, []byte(id), ^uint64(0))
+	addTo(tx, bucketTable, bucketKey{id, bucket}, -(term + deleteName(tx, id, name)))
+	addTo(tx, countTable, id, ^uint64(0))
 	return nil
 }
 
@@ -212,11 +219,7 @@ func setHomes(tx *fsm.Tx, name string, homes []string) error {
 	if err := handOver(tx, name, homes); err != nil {
 		return err
 	}
-	if len(homes) == 0 {
-		tx.Delete(UserTable, userKey(name))
-	} else {
-		tx.Put(UserTable, userKey(name), []byte(strings.Join(homes, " ")))
-	}
+	UserTable.PutOrDelete(tx, userKey(name), strings.Join(homes, " "), len(homes) > 0)
 	route(tx, name, len(homes), user.Exists(tx, name))
 	return nil
 }
@@ -224,18 +227,18 @@ func setHomes(tx *fsm.Tx, name string, homes []string) error {
 // route updates user.remote and the duplicates for a JID that a number of peers list.
 func route(tx *fsm.Tx, name string, peers int, local bool) {
 	if peers > 0 && !local {
-		tx.Put(user.RemoteTable, []byte(name), []byte(Transport))
-	} else if old, _ := tx.Get(user.RemoteTable, []byte(name)); string(old) == Transport {
-		tx.Delete(user.RemoteTable, []byte(name))
+		user.RemoteTable.Put(tx, name, Transport)
+	} else if user.RemoteTable.Value(tx, name) == Transport {
+		user.RemoteTable.Delete(tx, name)
 	}
-	_, was := tx.Get(duplicateTable, []byte(name))
+	was := duplicateTable.Has(tx, name)
 	switch is := peers > 1 || peers == 1 && local; {
 	case is && !was:
-		tx.Put(duplicateTable, []byte(name), []byte{})
-		addTo(tx, countTable, nil, 1)
+		duplicateTable.Add(tx, name)
+		addTo(tx, countTable, "", 1)
 	case was && !is:
-		tx.Delete(duplicateTable, []byte(name))
-		addTo(tx, countTable, nil, ^uint64(0))
+		duplicateTable.Delete(tx, name)
+		addTo(tx, countTable, "", ^uint64(0))
 	}
 }
 
@@ -249,7 +252,7 @@ func userCreated(tx *fsm.Tx, name string) error {
 }
 
 func userRenamed(tx *fsm.Tx, from, to string) error {
-	SetIdentity(tx, to, number(tx, ownIdentities, []byte(from)))
+	SetIdentity(tx, to, ownIdentities.Value(tx, from))
 	return nil
 }
 

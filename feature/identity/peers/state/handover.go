@@ -8,8 +8,8 @@ import (
 )
 
 var (
-	removedTable = fsm.NewTable[[]byte, []byte]("peering.removed", fsm.Impersonal).Since(user.SinceHandover)                          // ID of a removed peer → its name
-	grantees     = fsm.NewTable[[]byte, []byte]("peering.grantees", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover) // user.PeerRightsJID → identity of the account that has those rights
+	removedTable = fsm.NewTable[string, string]("peering.removed", fsm.Impersonal).Since(user.SinceHandover)                          // ID of a removed peer → its name
+	grantees     = fsm.NewTable[string, uint64]("peering.grantees", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover) // user.PeerRightsJID → identity of the account that has those rights
 )
 
 // handOver runs before the peers that list a JID change, and after its identity has. If the JID passes to another
@@ -30,7 +30,7 @@ func handOver(tx *fsm.Tx, name string, homes []string) error {
 		return nil
 	}
 	key := user.PeerRightsJID(tx, name)
-	grantee, next := number(tx, grantees, []byte(key)), ListedIdentity(tx, homes[0], name)
+	grantee, next := grantees.Value(tx, key), ListedIdentity(tx, homes[0], name)
 	if key == "" || grantee != 0 && slices.ContainsFunc(homes, func(id string) bool { return ListedIdentity(tx, id, name) == grantee }) {
 		return nil
 	}
@@ -54,7 +54,7 @@ func handOver(tx *fsm.Tx, name string, homes []string) error {
 // revokeReplaced runs before a peer's user is renamed. Another account can still have the new JID's rights if a restore
 // has lost it, because the peer then reports no deletion.
 func revokeReplaced(tx *fsm.Tx, from, to string) error {
-	renamed, holder := number(tx, grantees, []byte(from)), number(tx, grantees, []byte(user.PeerRightsJID(tx, to)))
+	renamed, holder := grantees.Value(tx, from), grantees.Value(tx, user.PeerRightsJID(tx, to))
 	if renamed == 0 || holder == 0 || renamed == holder {
 		return nil
 	}
@@ -63,7 +63,7 @@ func revokeReplaced(tx *fsm.Tx, from, to string) error {
 
 // moveGrantee runs when the rights of a peer's user move to another JID.
 func moveGrantee(tx *fsm.Tx, from, to string) error {
-	if identity := number(tx, grantees, []byte(from)); identity != 0 { // else the next listing shows whether the account has changed
+	if identity := grantees.Value(tx, from); identity != 0 { // else the next listing shows whether the account has changed
 		putIdentity(tx, grantees, to, identity)
 	}
 	expireIdentities(tx, to)
@@ -88,6 +88,5 @@ func peerName(r fsm.Reader, id string) string {
 	if c := Peer(r, id); c != nil {
 		return c.Name
 	}
-	name, _ := r.Get(removedTable, []byte(id))
-	return string(name)
+	return removedTable.Value(r, id)
 }

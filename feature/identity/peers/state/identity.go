@@ -15,9 +15,9 @@ import (
 const tagBits = 20
 
 var (
-	ownIdentities    = fsm.NewTable[[]byte, []byte]("peering.own-identities", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // local user → identity
-	listedIdentities = fsm.NewTable[[]byte, []byte]("peering.identities", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover)          // peer ID, JID → identity
-	identityBuckets  = fsm.NewTable[[]byte, []byte]("peering.identity-buckets", fsm.Impersonal).Since(user.SinceHandover)                            // peer ID, bucket → digest
+	ownIdentities    = fsm.NewTable[string, uint64]("peering.own-identities", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(user.SinceHandover) // by local user
+	listedIdentities = fsm.NewTable[string, uint64]("peering.identities", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(user.SinceHandover)          // by peer ID + JID
+	identityBuckets  = fsm.NewTable[bucketKey, uint64]("peering.identity-buckets", fsm.Impersonal).Since(user.SinceHandover)                         // digests
 )
 
 func inexactIdentity(created time.Time) uint64 { return uint64(created.UnixMilli()) << tagBits }
@@ -37,7 +37,7 @@ func Replaces(next, previous uint64) bool {
 
 // Identity returns the identity of a local account, or 0 if there is no account.
 func Identity(r fsm.Reader, name string) uint64 {
-	if identity := number(r, ownIdentities, []byte(name)); identity != 0 {
+	if identity := ownIdentities.Value(r, name); identity != 0 {
 		return identity
 	}
 	if u, ok := user.Get(r, name); ok {
@@ -56,23 +56,21 @@ func newIdentity(tx *fsm.Tx, name string) uint64 {
 	return inexactIdentity(tx.Time()) | hash%(1<<tagBits) | 1
 }
 
-func putIdentity(tx *fsm.Tx, t fsm.AnyTable, key string, identity uint64) {
-	if old := number(tx, t, []byte(key)); old != identity && tx.Version() >= user.SinceHandover {
-		addTo(tx, t, []byte(key), identity-old)
+func putIdentity(tx *fsm.Tx, t *fsm.Table[string, uint64], key string, identity uint64) {
+	if t.Value(tx, key) != identity && tx.Version() >= user.SinceHandover {
+		t.PutOrDelete(tx, key, identity, identity != 0)
 	}
 }
 
 // ListedIdentity returns the identity that a peer has reported for a user, or 0.
-func ListedIdentity(r fsm.Reader, id, name string) uint64 {
-	return number(r, listedIdentities, []byte(id+name))
-}
+func ListedIdentity(r fsm.Reader, id, name string) uint64 { return listedIdentities.Value(r, id+name) }
 
 // KnownIdentity is ListedIdentity, or else the identity of the peer's user who has the JID's rights here.
 func KnownIdentity(r fsm.Reader, id, name string) uint64 {
 	if identity := ListedIdentity(r, id, name); identity != 0 {
 		return identity
 	}
-	return number(r, grantees, []byte(name))
+	return grantees.Value(r, name)
 }
 
 // PassesToDuplicate reports whether a JID would be routed to another account if a peer no longer listed it.
@@ -119,7 +117,7 @@ func IdentityDigests(r fsm.Reader, id string) []uint64 { return digestsIn(r, ide
 func setListedIdentity(tx *fsm.Tx, id, name string, identity uint64) {
 	if old := ListedIdentity(tx, id, name); old != identity {
 		bucket, _ := Hash(name)
-		addTo(tx, identityBuckets, bucketKey([]byte(id), bucket), IdentityTerm(name, identity)-IdentityTerm(name, old))
+		addTo(tx, identityBuckets, bucketKey{id, bucket}, IdentityTerm(name, identity)-IdentityTerm(name, old))
 		putIdentity(tx, listedIdentities, id+name, identity)
 	}
 }

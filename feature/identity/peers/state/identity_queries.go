@@ -7,12 +7,11 @@ import (
 )
 
 // ReportsIdentities reports whether a peer has listed the identity of any user, which releases without cluster version 6 never do.
-func ReportsIdentities(r fsm.Reader, id string) (found bool) {
-	r.Scan(listedIdentities, []byte(id), nil, func(_, _ []byte) bool { found = true; return false })
-	return found
+func ReportsIdentities(r fsm.Reader, id string) bool {
+	return !listedIdentities.Range(r).StartingWith(id).Empty()
 }
 
 // RenamedIdentity returns the identity of a local or peer account in a hook of its rename, in any order of the hooks; 0 if it is unknown.
 func RenamedIdentity(tx *fsm.Tx, from, to string) uint64 {
-	return cmp.Or(Identity(tx, from), number(tx, grantees, []byte(from)), number(tx, grantees, []byte(to)))
+	return cmp.Or(Identity(tx, from), grantees.Value(tx, from), grantees.Value(tx, to))
 }

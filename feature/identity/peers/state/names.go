@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"strings"
 	"unicode"
 
@@ -10,8 +9,13 @@ import (
 	"muster/log"
 )
 
-// nameTable maps a peer ID and a JID to the log index of the last change and the user's display name.
-var nameTable = fsm.NewTable[[]byte, []byte]("peering.names", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
+// nameTable has the display names, by peer ID + JID.
+var nameTable = fsm.NewTable[string, nameRow]("peering.names", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
+
+type nameRow struct {
+	Revision uint64 // log index of the last change
+	Display  string
+}
 
 // NameTerm returns what a user's display name adds to the digest of the user's bucket.
 func NameTerm(name, display string) uint64 {
@@ -24,11 +28,8 @@ func NameTerm(name, display string) uint64 {
 
 // StoredName returns the display name that a peer has reported for a user, and the log index of its last change.
 func StoredName(r fsm.Reader, id, name string) (display string, revision uint64) {
-	v, ok := r.Get(nameTable, []byte(id+name))
-	if !ok {
-		return "", 0
-	}
-	return string(v[8:]), binary.BigEndian.Uint64(v)
+	row := nameTable.Value(r, id+name)
+	return row.Display, row.Revision
 }
 
 // DisplayName is StoredName for the peer that a JID is routed to, without characters that XML does not allow.
@@ -81,7 +82,7 @@ func setName(tx *fsm.Tx, id, name, display string) uint64 {
 	if old == display {
 		return 0
 	}
-	tx.Put(nameTable, []byte(id+name), append(binary.BigEndian.AppendUint64(nil, tx.Index()), display...))
+	nameTable.Put(tx, id+name, nameRow{tx.Index(), display})
 	return NameTerm(name, display) - NameTerm(name, old)
 }
 
@@ -89,7 +90,7 @@ func setName(tx *fsm.Tx, id, name, display string) uint64 {
 func deleteName(tx *fsm.Tx, id, name string) uint64 {
 	old, revision := StoredName(tx, id, name)
 	if revision != 0 {
-		tx.Delete(nameTable, []byte(id+name))
+		nameTable.Delete(tx, id+name)
 	}
 	return NameTerm(name, old)
 }

@@ -41,9 +41,9 @@ const (
 
 // Tables of this module.
 var (
-	PeerTable       = fsm.NewTable[[]byte, []byte]("peering.peers", fsm.Impersonal).Since(Since)       // peer ID → Cluster
-	LocalTable      = fsm.NewTable[[]byte, []byte]("peering.local", fsm.Impersonal).Since(Since)       // one row: this cluster's name
-	invitationTable = fsm.NewTable[[]byte, []byte]("peering.invitations", fsm.Impersonal).Since(Since) // SHA-256 of the secret → InvitationRow
+	PeerTable       = fsm.NewTable[string, *peeringpb.Cluster]("peering.peers", fsm.Impersonal).Since(Since)             // by peer ID
+	LocalTable      = fsm.NewTable[fsm.None, string]("peering.local", fsm.Impersonal).Since(Since)                       // this cluster's name
+	invitationTable = fsm.NewTable[[]byte, *peeringpb.InvitationRow]("peering.invitations", fsm.Impersonal).Since(Since) // by SHA-256 of the secret
 )
 
 // Module returns the module of peering.
@@ -91,20 +91,14 @@ func ID(c *peeringpb.Cluster) string { return hex.EncodeToString(c.Ca[:8]) }
 
 // Peer returns a peer's description, or nil.
 func Peer(r fsm.Reader, id string) *peeringpb.Cluster {
-	var c peeringpb.Cluster
-	if !fsm.Load(r, PeerTable, []byte(id), &c) {
-		return nil
+	if c, ok := PeerTable.Get(r, id); ok {
+		return c
 	}
-	return &c
+	return nil
 }
 
 // Peers returns all peers in order of ID.
-func Peers(r fsm.Reader) (all []*peeringpb.Cluster) {
-	for _, c := range fsm.Rows[peeringpb.Cluster](r, PeerTable, nil) {
-		all = append(all, c)
-	}
-	return all
-}
+func Peers(r fsm.Reader) []*peeringpb.Cluster { return slices.Collect(PeerTable.Values(r)) }
 
 // SchemesDiffer reports whether a peer uses another IM address scheme. One person then has a different JID on each cluster.
 func SchemesDiffer(r fsm.Reader) bool {
@@ -113,10 +107,7 @@ func SchemesDiffer(r fsm.Reader) bool {
 }
 
 // LocalName returns this cluster's name in the mesh; "" before the first invitation or peer.
-func LocalName(r fsm.Reader) string {
-	name, _ := r.Get(LocalTable, nil)
-	return string(name)
-}
+func LocalName(r fsm.Reader) string { return LocalTable.Value(r, fsm.None{}) }
 
 var label = regexp.MustCompile(`^[a-z0-9]([a-z0-9-]{0,30}[a-z0-9])?$`)
 
@@ -188,16 +179,15 @@ func setLocalName(tx *fsm.Tx, name string) error {
 	if err := CheckLocalName(tx, name); err != nil {
 		return err
 	}
-	tx.Put(LocalTable, nil, []byte(name))
+	LocalTable.Put(tx, fsm.None{}, name)
 	return nil
 }
 
 // dropInvitations deletes the expired invitations and those that match, and returns how many remain.
 func dropInvitations(tx *fsm.Tx, match func(*peeringpb.InvitationRow) bool) (left int) {
-	for _, key := range fsm.Keys(tx, invitationTable, nil) {
-		var row peeringpb.InvitationRow
-		if fsm.Load(tx, invitationTable, key, &row); row.Expires <= tx.Time().Unix() || match(&row) {
-			tx.Delete(invitationTable, key)
+	for key, row := range invitationTable.All(tx) {
+		if row.Expires <= tx.Time().Unix() || match(row) {
+			invitationTable.Delete(tx, key)
 		} else {
 			left++
 		}
@@ -209,15 +199,14 @@ func invite(tx *fsm.Tx, body *peeringpb.Invite) error {
 	if dropInvitations(tx, func(*peeringpb.InvitationRow) bool { return false }) >= MaxInvitations {
 		return fault.New(fault.TooLarge, "peer.invite", "", "too many unexpired peering tokens; use one of them or wait until one expires")
 	}
-	tx.Save(invitationTable, body.Hash, &peeringpb.InvitationRow{Expires: body.Expires})
+	invitationTable.Put(tx, body.Hash, &peeringpb.InvitationRow{Expires: body.Expires})
 	return setLocalName(tx, body.LocalName)
 }
 
 // CheckInvitation returns an error unless the peer may use the invitation at that time.
 func CheckInvitation(r fsm.Reader, hash []byte, id string, now time.Time) error {
-	var row peeringpb.InvitationRow
-	switch {
-	case !fsm.Load(r, invitationTable, hash, &row) || row.Expires <= now.Unix():
+	switch row, ok := invitationTable.Get(r, hash); {
+	case !ok || row.Expires <= now.Unix():
 		return fault.New(fault.Forbidden, "peer.add", "", "the peering token is unknown or has expired; create a new one with muster peer invite")
 	case row.UsedBy != "" && row.UsedBy != id:
 		return fault.New(fault.Forbidden, "peer.add", "", "the peering token was already used by another cluster; create a new one with muster peer invite")
@@ -234,10 +223,9 @@ func add(tx *fsm.Tx, body *peeringpb.Add) error {
 		if err := CheckInvitation(tx, body.Hash, id, tx.Time()); err != nil {
 			return err
 		}
-		var row peeringpb.InvitationRow
-		fsm.Load(tx, invitationTable, body.Hash, &row)
+		row := invitationTable.Value(tx, body.Hash)
 		row.UsedBy = id
-		tx.Save(invitationTable, body.Hash, &row)
+		invitationTable.Put(tx, body.Hash, row)
 	}
 	if err := CheckRoom(tx, id); err != nil {
 		return err
@@ -258,7 +246,7 @@ func save(tx *fsm.Tx, c *peeringpb.Cluster) error {
 			return fault.New(fault.Conflict, "peer.add", c.Name, "cluster "+local+" already has another peer named "+other.Name+"; remove that peer, or choose another name with --local-name")
 		}
 	}
-	tx.Save(PeerTable, []byte(ID(c)), c)
+	PeerTable.Put(tx, ID(c), c)
 	return nil
 }
 
@@ -284,9 +272,9 @@ func remove(tx *fsm.Tx, e *log.Entry, body *peeringpb.Remove) error {
 		return noPeer(e, body.Id)
 	}
 	if tx.Version() >= user.SinceHandover {
-		tx.Put(removedTable, []byte(body.Id), []byte(peerName(tx, body.Id)))
+		removedTable.Put(tx, body.Id, peerName(tx, body.Id))
 	}
-	tx.Delete(PeerTable, []byte(body.Id))
+	PeerTable.Delete(tx, body.Id)
 	Confirm(tx, body.Id, math.MaxUint64)
 	dropInvitations(tx, func(row *peeringpb.InvitationRow) bool { return row.UsedBy == body.Id }) // or it could pair again
 	return nil

@@ -1,7 +1,6 @@
 package state
 
 import (
-	"encoding/binary"
 	"strings"
 
 	"muster/fsm"
@@ -12,71 +11,68 @@ import (
 // confirms that, it gets no stanzas from the JID's next holder. Nor does it get the directory after a deletion: it needs
 // its old copy to tell whether it routed the JID to this cluster or to a duplicate.
 
-// UnconfirmedTable maps a peer ID and a JID to a journal position, followed by a byte after a deletion. From cluster
-// version 7, the account's ID follows if the first unconfirmed row is its deletion.
-var UnconfirmedTable = fsm.NewTable[[]byte, []byte]("peering.unconfirmed", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
+// UnconfirmedTable lists those JIDs.
+var UnconfirmedTable = fsm.NewTable[unconfirmedKey, unconfirmedRow]("peering.unconfirmed", fsm.Naming(fsm.WithPeer, fsm.Internal)).Since(Since)
 
-const deletedSize = 9 // of a value without the ID
+type unconfirmedKey struct{ Peer, JID string }
+
+type unconfirmedRow struct {
+	Position uint64 // in the journal
+
+	// Deletion is deletedMark after a deletion. From cluster version 7, the account's ID follows if the first
+	// unconfirmed row is its deletion.
+	Deletion string
+}
+
+const deletedMark = "\x01"
 
 // AwaitConfirmation records that an account has given up a JID, at a position of the journal that a peer has yet to apply.
 // account is the ID of a deleted account, or nil.
 func AwaitConfirmation(tx *fsm.Tx, id, name string, position uint64, deleted bool, account []byte) {
-	value := binary.BigEndian.AppendUint64(nil, position)
-	switch old, earlier := tx.Get(UnconfirmedTable, fsm.Key(id, name)); {
-	case len(old) > len(value):
-		value = append(value, old[len(value):]...)
-	case deleted && earlier:
-		value = append(value, 1)
-	case deleted:
-		value = append(append(value, 1), account...)
+	row, earlier := UnconfirmedTable.Get(tx, unconfirmedKey{id, name})
+	row.Position = position
+	if deleted && row.Deletion == "" {
+		row.Deletion = deletedMark
+		if !earlier {
+			row.Deletion += string(account)
+		}
 	}
-	tx.Put(UnconfirmedTable, fsm.Key(id, name), value)
+	UnconfirmedTable.Put(tx, unconfirmedKey{id, name}, row)
 }
 
 // StillKnownAs returns the JID by which a peer knows a deleted account, or "" once it has confirmed the deletion or
 // if it takes that JID for an earlier account.
-func StillKnownAs(r fsm.Reader, id, alias string) (name string) {
-	match := func(k, v []byte) bool {
-		if candidate := fsm.SplitKey(k)[1]; len(v) > deletedSize && user.Alias(candidate, user.ID(v[deletedSize:])) == alias {
-			name = strings.Clone(candidate)
+func StillKnownAs(r fsm.Reader, id, alias string) string {
+	for _, start := range []string{user.OriginalJID(alias), ""} { // not every alias contains the JID
+		for key, row := range UnconfirmedTable.Range(r, id).StartingWith(start).All() {
+			if account := strings.TrimPrefix(row.Deletion, deletedMark); account != "" && user.Alias(key.JID, user.ID(account)) == alias {
+				return key.JID
+			}
 		}
-		return name == ""
 	}
-	if r.Scan(UnconfirmedTable, fsm.Key(id, user.OriginalJID(alias)), nil, match); name == "" { // not every alias contains the JID
-		r.Scan(UnconfirmedTable, fsm.Prefix(id), nil, match)
-	}
-	return name
+	return ""
 }
 
 // Confirm records that a peer has applied the journal up to a position.
 func Confirm(tx *fsm.Tx, id string, position uint64) {
-	for _, key := range fsm.Keys(tx, UnconfirmedTable, fsm.Prefix(id)) {
-		if v, _ := tx.Get(UnconfirmedTable, key); binary.BigEndian.Uint64(v) <= position {
-			tx.Delete(UnconfirmedTable, key)
+	for key, row := range UnconfirmedTable.All(tx, id) {
+		if row.Position <= position {
+			UnconfirmedTable.Delete(tx, key)
 		}
 	}
 }
 
 // Unconfirmed reports whether a peer may still attribute the rights of an earlier account to a JID.
 func Unconfirmed(r fsm.Reader, id, name string) bool {
-	_, ok := r.Get(UnconfirmedTable, fsm.Key(id, name))
-	return ok
+	return UnconfirmedTable.Has(r, unconfirmedKey{id, name})
 }
 
 // Confirmable reports whether Confirm would change anything.
 func Confirmable(r fsm.Reader, id string, position uint64) bool {
-	return anyUnconfirmed(r, id, func(v []byte) bool { return binary.BigEndian.Uint64(v) <= position })
+	return UnconfirmedTable.Range(r, id).Any(func(row unconfirmedRow) bool { return row.Position <= position })
 }
 
 // DeletionsUnconfirmed reports whether a peer has yet to confirm the deletion of a user.
 func DeletionsUnconfirmed(r fsm.Reader, id string) bool {
-	return anyUnconfirmed(r, id, func(v []byte) bool { return len(v) > 8 })
-}
-
-func anyUnconfirmed(r fsm.Reader, id string, match func(value []byte) bool) (found bool) {
-	r.Scan(UnconfirmedTable, fsm.Prefix(id), nil, func(_, v []byte) bool {
-		found = match(v)
-		return !found
-	})
-	return found
+	return UnconfirmedTable.Range(r, id).Any(func(row unconfirmedRow) bool { return row.Deletion != "" })
 }

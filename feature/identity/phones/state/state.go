@@ -19,9 +19,9 @@ import (
 const MaxNumber = 32
 
 // Lines is the table of lines: user → number.
-var Lines = fsm.NewTable[[]byte, []byte]("phones.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))
+var Lines = fsm.NewTable[string, string]("phones.lines", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))
 
-var owners = fsm.NewTable[[]byte, []byte]("phones.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)) // number → user
+var owners = fsm.NewTable[string, string]("phones.owners", fsm.Naming(fsm.WithAccount, fsm.Internal)) // number → user
 
 // Module returns the module of phones.
 func Module() fsm.Module {
@@ -42,16 +42,10 @@ func LineEntry(u jid.JID, number string) *log.Entry {
 }
 
 // Line returns the number of a user's line; "" if none is known.
-func Line(r fsm.Reader, u jid.JID) string {
-	number, _ := r.Get(Lines, []byte(u.Bare().String()))
-	return string(number)
-}
+func Line(r fsm.Reader, u jid.JID) string { return Lines.Value(r, u.Bare().String()) }
 
 // Owner returns the user whose line has that number.
-func Owner(r fsm.Reader, number string) (string, bool) {
-	name, ok := r.Get(owners, []byte(number))
-	return string(name), ok
-}
+func Owner(r fsm.Reader, number string) (string, bool) { return owners.Get(r, number) }
 
 // valid reports whether a number is one that phones dial.
 func valid(number string) bool {
@@ -72,22 +66,22 @@ func set(tx *fsm.Tx, body *phonespb.SetLine) error {
 	if err := forget(tx, body.User); err != nil || body.Number == "" {
 		return err
 	}
-	tx.Put(Lines, []byte(body.User), []byte(body.Number))
-	tx.Put(owners, []byte(body.Number), []byte(body.User))
+	Lines.Put(tx, body.User, body.Number)
+	owners.Put(tx, body.Number, body.User)
 	return nil
 }
 
 func forget(tx *fsm.Tx, name string) error {
-	if number, ok := tx.Get(Lines, []byte(name)); ok {
-		tx.Delete(owners, number)
-		tx.Delete(Lines, []byte(name))
+	if number, ok := Lines.Get(tx, name); ok {
+		owners.Delete(tx, number)
+		Lines.Delete(tx, name)
 	}
 	return nil
 }
 
 func renameUser(tx *fsm.Tx, from, to string) error {
-	if number, ok := tx.Get(Lines, []byte(from)); ok {
-		tx.Put(owners, number, []byte(to))
+	if number, ok := Lines.Get(tx, from); ok {
+		owners.Put(tx, number, to)
 		tx.MovePrefix(Lines, from, to)
 	}
 	return nil
@@ -96,9 +90,9 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 // restoreUser returns the line, unless another user has its number by now.
 func restoreUser(tx *fsm.Tx, alias, name string) error {
 	for _, k := range user.TakeKept(tx, alias, Lines.Name()) {
-		if _, taken := tx.Get(owners, k.Value); !taken {
-			tx.Put(Lines, []byte(name), k.Value)
-			tx.Put(owners, k.Value, []byte(name))
+		if number := string(k.Value); !owners.Has(tx, number) {
+			Lines.Put(tx, name, number)
+			owners.Put(tx, number, name)
 		}
 	}
 	return nil

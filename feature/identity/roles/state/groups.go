@@ -8,22 +8,20 @@ import (
 
 // derived has the roles that users have through their groups. feature/identity/groups/state maintains it, also for
 // renames and deletions.
-var derived = fsm.NewTable[[]byte, []byte]("roles.derived", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(7) // user → role
+var derived = fsm.NewTable[string, string]("roles.derived", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)).Since(7) // user → role
 
 // FromGroups returns the role that a user's groups grant, or "".
 func FromGroups(r fsm.Reader, name string) operation.Role {
-	role, _ := r.Get(derived, []byte(name))
-	return operation.Role(role)
+	return operation.Role(derived.Value(r, name))
 }
 
 // EachFromGroups calls fn for the users whose role comes from a group, in order of JID.
 func EachFromGroups(r fsm.Reader, fn func(name string, role operation.Role)) {
-	r.Scan(derived, nil, nil, func(k, v []byte) bool {
-		if Direct(r, string(k)) == "" {
-			fn(string(k), operation.Role(v))
+	for name, role := range derived.All(r) {
+		if Direct(r, name) == "" {
+			fn(name, operation.Role(role))
 		}
-		return true
-	})
+	}
 }
 
 // SetFromGroups records the role that a user's groups grant. Losing one revokes the console sessions and API tokens.
@@ -36,17 +34,13 @@ func SetFromGroups(tx *fsm.Tx, name string, role operation.Role) error {
 			return err
 		}
 	}
-	if role == "" {
-		tx.Delete(derived, []byte(name))
-	} else {
-		tx.Put(derived, []byte(name), []byte(role))
-	}
+	derived.PutOrDelete(tx, name, string(role), role != "")
 	return nil
 }
 
 // ForgetGroups deletes the row of a JID that no local account has any more.
 func ForgetGroups(tx *fsm.Tx, name string) {
 	if FromGroups(tx, name) != "" {
-		tx.Delete(derived, []byte(name))
+		derived.Delete(tx, name)
 	}
 }

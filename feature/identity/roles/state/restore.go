@@ -1,40 +1,39 @@
 package state
 
 import (
-	"encoding/binary"
 	"time"
 
-	"muster/feature/identity/roles/state/rolespb"
 	"muster/fsm"
 	"muster/internal/operation"
 )
 
 // laterRevocation is fsm.Module.Revoked.
 func laterRevocation(h fsm.History, c fsm.Change) (none fsm.Revocation) {
-	switch name := h.JID(string(c.Key)); {
+	switch {
 	case c.Table == ended && c.After != nil:
-		return fsm.Revokes("", "", EndEntry(c.Key[8:], time.Unix(int64(binary.BigEndian.Uint64(c.Key)), 0)))
+		key := ended.KeyOf(c)
+		return fsm.Revokes("", "", EndEntry(key.Session, time.Unix(key.Until, 0)))
 	case c.Table == tokens && c.After == nil: // also with its owner's deletion, since a leaver may have a copy
-		if _, restored := h.Restored.Get(tokens, c.Key); restored {
-			t := decodeToken(c.Key, c.Before)
-			return fsm.Revokes(t.Name, "the API token was revoked", RevokeEntry(t.Name))
+		if row, _ := tokens.Before(c); tokens.Has(h.Restored, tokens.KeyOf(c)) {
+			return fsm.Revokes(row.Token.GetName(), "the API token was revoked", RevokeEntry(row.Token.GetName()))
 		}
-	case name == "":
 	case c.Table == roles:
-		switch had := Direct(h.Restored, name); had {
-		case "":
-		case operation.Role(c.After):
-			if c.Before != nil || string(c.Key) == name { // else the row has only followed a rename
-				return fsm.Revokes(name, "the role was given back", SetEntry(name, had))
-			}
+		name := h.JID(roles.KeyOf(c))
+		role, _ := roles.After(c)
+		switch had := Direct(h.Restored, name); {
+		case name == "" || had == "":
+		case had != operation.Role(role):
+			return fsm.Revokes(name, "the role "+string(had)+" was removed", SetEntry(name, ""))
+		case c.Before == nil && roles.KeyOf(c) != name: // the row has only followed a rename
 			return fsm.Revokes("", "", SetEntry(name, had))
 		default:
-			return fsm.Revokes(name, "the role "+string(had)+" was removed", SetEntry(name, ""))
+			return fsm.Revokes(name, "the role was given back", SetEntry(name, had))
 		}
 	case c.Table == TOTPTable && c.After != nil:
-		var row rolespb.TOTPRow
-		fsm.Decode(TOTPTable, c.After, &row)
-		if row.Generation == DecodeTOTP(c.Before).Generation || row.Generation == TOTPOf(h.Restored, name).Generation {
+		name := h.JID(TOTPTable.KeyOf(c))
+		before, _ := TOTPTable.Before(c)
+		row, _ := TOTPTable.After(c)
+		if name == "" || row.Generation == before.Generation || row.Generation == TOTPOf(h.Restored, name).Generation {
 			return none
 		}
 		r := fsm.Revokes(name, "a TOTP second factor was enrolled or removed", RemoveTOTPEntry(name))

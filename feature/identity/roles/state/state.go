@@ -7,7 +7,6 @@ package state
 
 import (
 	"cmp"
-	"encoding/binary"
 	"time"
 
 	"muster/feature/identity/roles/state/rolespb"
@@ -26,9 +25,14 @@ const (
 )
 
 var (
-	roles = fsm.NewTable[[]byte, []byte]("roles.roles", fsm.ByKey(1, fsm.WithAccount, fsm.Shown))    // user → role
-	ended = fsm.NewTable[[]byte, []byte]("roles.ended", fsm.Naming(fsm.AfterPeriod, fsm.Credential)) // when it would have ended, session → nothing
+	roles = fsm.NewTable[string, string]("roles.roles", fsm.ByKey(1, fsm.WithAccount, fsm.Shown)) // user → role
+	ended = fsm.NewTable[endedKey, fsm.None]("roles.ended", fsm.Naming(fsm.AfterPeriod, fsm.Credential))
 )
+
+type endedKey struct {
+	Until   int64 // when the session would have ended
+	Session []byte
+}
 
 // Module returns the module of roles.
 func Module() fsm.Module {
@@ -60,24 +64,20 @@ func Get(r fsm.Reader, name string) operation.Role {
 }
 
 // Direct returns the role that was assigned to the user itself, which takes precedence.
-func Direct(r fsm.Reader, name string) operation.Role {
-	role, _ := r.Get(roles, []byte(name))
-	return operation.Role(role)
-}
+func Direct(r fsm.Reader, name string) operation.Role { return operation.Role(roles.Value(r, name)) }
 
 // Each calls fn for all who were given a role directly, in order of address.
 func Each(r fsm.Reader, fn func(name string, role operation.Role) bool) {
-	r.Scan(roles, nil, nil, func(k, v []byte) bool { return fn(string(k), operation.Role(v)) })
+	for name, role := range roles.All(r) {
+		if !fn(name, operation.Role(role)) {
+			return
+		}
+	}
 }
 
 // Ended reports whether a session was ended before its time.
 func Ended(r fsm.Reader, session []byte, until time.Time) bool {
-	_, ok := r.Get(ended, endedKey(session, until.Unix()))
-	return ok
-}
-
-func endedKey(session []byte, until int64) []byte {
-	return append(binary.BigEndian.AppendUint64(nil, uint64(until)), session...)
+	return ended.Has(r, endedKey{until.Unix(), session})
 }
 
 func set(tx *fsm.Tx, body *rolespb.Set) error {
@@ -89,7 +89,7 @@ func set(tx *fsm.Tx, body *rolespb.Set) error {
 	switch operation.Role(body.Role) {
 	case operation.Reader, operation.Auditor, operation.Compliance, operation.HelpDesk:
 	case "":
-		tx.Delete(roles, []byte(body.User))
+		roles.Delete(tx, body.User)
 		return nil
 	default:
 		return fault.New(fault.BadRequest, "role.set", body.User, "there is no role "+body.Role)
@@ -97,7 +97,7 @@ func set(tx *fsm.Tx, body *rolespb.Set) error {
 	if !user.Exists(tx, body.User) {
 		return fault.New(fault.NotFound, "role.set", body.User, "there is no such user")
 	}
-	tx.Put(roles, []byte(body.User), []byte(body.Role))
+	roles.Put(tx, body.User, body.Role)
 	return nil
 }
 
@@ -106,27 +106,22 @@ func end(tx *fsm.Tx, body *rolespb.End) error {
 	if len(body.Session) != SessionSize || body.Until > now.Add(MaxLife).Unix() {
 		return fault.New(fault.BadRequest, "console.end", "", "there can be no such session")
 	}
-	var past [][]byte
-	tx.Scan(ended, nil, nil, func(k, _ []byte) bool {
-		if int64(binary.BigEndian.Uint64(k)) > now.Unix() {
-			return false
+	for key := range ended.Range(tx).Limit(sweep).Keys() {
+		if key.Until > now.Unix() {
+			break
 		}
-		past = append(past, append([]byte(nil), k...))
-		return len(past) < sweep
-	})
-	for _, k := range past {
-		tx.Delete(ended, k)
+		ended.Delete(tx, key)
 	}
 	if body.Until > now.Unix() {
-		tx.Put(ended, endedKey(body.Session, body.Until), nil)
+		ended.Add(tx, endedKey{body.Until, body.Session})
 	}
 	return nil
 }
 
 func forget(tx *fsm.Tx, name string) error {
-	tx.Delete(roles, []byte(name))
+	roles.Delete(tx, name)
 	if TOTPOf(tx, name).Generation != 0 {
-		tx.Delete(TOTPTable, []byte(name))
+		TOTPTable.Delete(tx, name)
 	}
 	dropTokens(tx, func(t Token) bool { return t.Owner == name })
 	return nil

@@ -18,7 +18,7 @@ const (
 	MaxTokenLife = 2 * 366 * 24 * time.Hour
 )
 
-var tokens = fsm.NewTable[[]byte, []byte]("roles.tokens", fsm.Naming(fsm.WithAccount, fsm.Credential)) // hash of the secret → row
+var tokens = fsm.NewTable[[]byte, *rolespb.TokenRow]("roles.tokens", fsm.Naming(fsm.WithAccount, fsm.Credential)) // by HashToken
 
 // Token lets a program use the interface in a role. Its secret is kept nowhere.
 type Token struct {
@@ -49,21 +49,23 @@ func RevokeEntry(name string) *log.Entry {
 // TokenOf returns the token of a secret; false if there is none. The caller holds it to its end.
 func TokenOf(r fsm.Reader, secret string) (Token, bool) {
 	key := HashToken(secret)
-	b, ok := r.Get(tokens, key)
+	row, ok := tokens.Get(r, key)
 	if !ok {
 		return Token{}, false
 	}
-	return decodeToken(key, b), true
+	return decodeToken(key, row), true
 }
 
 // Tokens calls fn for all tokens, until it returns false.
 func Tokens(r fsm.Reader, fn func(Token) bool) {
-	r.Scan(tokens, nil, nil, func(k, v []byte) bool { return fn(decodeToken(k, v)) })
+	for hash, row := range tokens.All(r) {
+		if !fn(decodeToken(hash, row)) {
+			return
+		}
+	}
 }
 
-func decodeToken(key, b []byte) Token {
-	var row rolespb.TokenRow
-	fsm.Decode(tokens, b, &row)
+func decodeToken(key []byte, row *rolespb.TokenRow) Token {
 	t := row.GetToken()
 	return Token{Hash: append([]byte(nil), key...), Name: t.GetName(), Owner: t.GetOwner(), Role: operation.Role(t.GetRole()),
 		Expires: time.Unix(t.GetExpires(), 0).UTC(), Created: time.Unix(row.Created, 0).UTC()}
@@ -95,7 +97,7 @@ func putToken(tx *fsm.Tx, body *rolespb.Token) error {
 	case count >= MaxTokens:
 		return refuse(fault.TooLarge, "there are too many tokens: revoke some first")
 	}
-	tx.Save(tokens, body.Hash, &rolespb.TokenRow{Token: body, Created: now.Unix()})
+	tokens.Put(tx, body.Hash, &rolespb.TokenRow{Token: body, Created: now.Unix()})
 	return nil
 }
 
@@ -107,16 +109,12 @@ func revokeToken(tx *fsm.Tx, body *rolespb.TokenRevoke) error {
 }
 
 // dropTokens removes the tokens that gone says yes to, and returns how many that were.
-func dropTokens(tx *fsm.Tx, gone func(Token) bool) int {
-	var keys [][]byte
-	Tokens(tx, func(t Token) bool {
-		if gone(t) {
-			keys = append(keys, t.Hash)
+func dropTokens(tx *fsm.Tx, gone func(Token) bool) (n int) {
+	for hash, row := range tokens.All(tx) {
+		if gone(decodeToken(hash, row)) {
+			tokens.Delete(tx, hash)
+			n++
 		}
-		return true
-	})
-	for _, k := range keys {
-		tx.Delete(tokens, k)
 	}
-	return len(keys)
+	return n
 }

@@ -25,8 +25,8 @@ const (
 	maxLockout   = 24 * time.Hour
 )
 
-// TOTPTable maps a user to a rolespb.TOTPRow.
-var TOTPTable = fsm.NewTable[[]byte, []byte]("roles.totp", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(6)
+// TOTPTable has the users' second factors.
+var TOTPTable = fsm.NewTable[string, *rolespb.TOTPRow]("roles.totp", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(6)
 
 // TOTP is the state of a user's second factor.
 type TOTP struct {
@@ -40,20 +40,23 @@ type TOTP struct {
 func (t TOTP) Enrolled() bool { return len(t.Seed) > 0 }
 
 // TOTPOf returns a user's second factor.
-func TOTPOf(r fsm.Reader, name string) TOTP {
-	value, _ := r.Get(TOTPTable, []byte(name))
-	return DecodeTOTP(value)
-}
+func TOTPOf(r fsm.Reader, name string) TOTP { return decodeTOTP(TOTPTable.Value(r, name)) }
 
 // EachTOTP calls fn for each user who has ever enrolled.
 func EachTOTP(r fsm.Reader, fn func(name string, t TOTP)) {
-	r.Scan(TOTPTable, nil, nil, func(k, v []byte) bool { fn(string(k), DecodeTOTP(v)); return true })
+	for name, row := range TOTPTable.All(r) {
+		fn(name, decodeTOTP(row))
+	}
 }
 
-// DecodeTOTP decodes a row of TOTPTable, which may be nil.
-func DecodeTOTP(value []byte) TOTP {
-	var row rolespb.TOTPRow
-	fsm.Decode(TOTPTable, value, &row)
+// Enrolls reports whether a change of TOTPTable gives a second factor to a user who had none.
+func Enrolls(c fsm.Change) bool {
+	before, _ := TOTPTable.Before(c)
+	after, _ := TOTPTable.After(c)
+	return len(before.Seed) == 0 && len(after.Seed) > 0
+}
+
+func decodeTOTP(row *rolespb.TOTPRow) TOTP {
 	return TOTP{row.Seed, row.Generation, int(row.Failures), time.Unix(row.LockedUntil, 0).UTC()}
 }
 
@@ -95,8 +98,7 @@ func RemoveTOTPEntry(name string) *log.Entry {
 
 func changeTOTP(tx *fsm.Tx, body *rolespb.TOTPChange) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "totp.change", body.User, text) }
-	row := &rolespb.TOTPRow{}
-	fsm.Load(tx, TOTPTable, []byte(body.User), row)
+	row := TOTPTable.Value(tx, body.User)
 	switch enroll := body.Action == rolespb.TOTPChange_ENROLL; {
 	case !user.Exists(tx, body.User):
 		return refuse(fault.NotFound, "there is no such user")
@@ -115,7 +117,8 @@ func changeTOTP(tx *fsm.Tx, body *rolespb.TOTPChange) error {
 	case tx.Time().Unix() < row.LockedUntil:
 		return refuse(fault.Forbidden, "the second factor is locked out")
 	case body.Step == 0:
-		if row.Failures++; row.Failures >= MaxFailures {
+		row.Failures++
+		if row.Failures >= MaxFailures {
 			row.LockedUntil = tx.Time().Add(lockout(row)).Unix()
 		}
 	case body.Step <= row.LastStep:
@@ -123,13 +126,13 @@ func changeTOTP(tx *fsm.Tx, body *rolespb.TOTPChange) error {
 	default:
 		row.LastStep, row.Failures, row.LockedUntil = body.Step, 0, 0
 	}
-	tx.Save(TOTPTable, []byte(body.User), row)
+	TOTPTable.Put(tx, body.User, row)
 	return nil
 }
 
 // redateLockouts has a lockout last no longer than if it began now.
 func redateLockouts(tx *fsm.Tx, now time.Time) (bool, error) {
-	fsm.UpdateRows(tx, TOTPTable, func(row *rolespb.TOTPRow) bool {
+	TOTPTable.Range(tx).Update(tx, func(row *rolespb.TOTPRow) bool {
 		return row.Failures >= MaxFailures && fsm.Lower(now.Add(lockout(row)).Unix(), &row.LockedUntil)
 	})
 	return false, nil

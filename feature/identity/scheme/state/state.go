@@ -21,12 +21,13 @@ const Since log.ClusterVersion = 5
 
 // Tables of this module.
 var (
-	ProgressTable = fsm.NewTable[[]byte, []byte]("scheme.progress", fsm.Impersonal).Since(Since)                             // progressKey → Progress
-	planned       = fsm.NewTable[[]byte, []byte]("scheme.planned", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // old JID → new JID
-	skipped       = fsm.NewTable[[]byte, []byte]("scheme.skipped", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // old JID → Rename without from
+	ProgressTable = fsm.NewTable[string, *schemepb.Progress]("scheme.progress", fsm.Impersonal).Since(Since)                           // at progressKey
+	planned       = fsm.NewTable[string, string]("scheme.planned", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)           // old JID → new JID
+	skipped       = fsm.NewTable[string, *schemepb.Rename]("scheme.skipped", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // by the old JID, which the row leaves out
 
-	progressKey = []byte("latest")
 )
+
+const progressKey = "latest"
 
 // Module returns the module of scheme changes.
 func Module() fsm.Module {
@@ -66,8 +67,8 @@ func SkipEntry(from, reason string) *log.Entry {
 
 // Latest returns the progress of the latest change.
 func Latest(r fsm.Reader) Progress {
-	var row schemepb.Progress
-	if !fsm.Load(r, ProgressTable, progressKey, &row) {
+	row, ok := ProgressTable.Get(r, progressKey)
+	if !ok {
 		return Progress{}
 	}
 	return Progress{time.Unix(0, row.Started).UTC(), time.Unix(0, row.Advanced).UTC(), int(row.Remaining), int(row.Renamed), int(row.Skipped)}
@@ -77,25 +78,22 @@ func Latest(r fsm.Reader) Progress {
 func Changing(r fsm.Reader) bool { return Latest(r).Remaining > 0 }
 
 // IsPlanned reports whether a user remains to be renamed.
-func IsPlanned(r fsm.Reader, name string) bool {
-	_, ok := r.Get(planned, []byte(name))
-	return ok
-}
+func IsPlanned(r fsm.Reader, name string) bool { return planned.Has(r, name) }
 
 // EachPlanned calls fn for the remaining renames, in order of the old JID, until it returns false.
 func EachPlanned(r fsm.Reader, fn func(Rename) bool) {
-	r.Scan(planned, nil, nil, func(k, v []byte) bool { return fn(Rename{From: string(k), To: string(v)}) })
+	for from, to := range planned.All(r) {
+		if !fn(Rename{From: from, To: to}) {
+			return
+		}
+	}
 }
 
 // Skipped returns up to limit renames that the latest change gave up.
-func Skipped(r fsm.Reader, limit int) (all []Rename) {
-	r.Scan(skipped, nil, nil, func(k, v []byte) bool {
-		var row schemepb.Rename
-		fsm.Decode(skipped, v, &row)
-		all = append(all, Rename{string(k), row.To, row.Reason})
-		return len(all) < limit
+func Skipped(r fsm.Reader, limit int) []Rename {
+	return skipped.Range(r).Limit(limit).Map(func(from string, row *schemepb.Rename) Rename {
+		return Rename{from, row.To, row.Reason}
 	})
-	return all
 }
 
 func start(tx *fsm.Tx, e *log.Entry, body *schemepb.Start) error {
@@ -105,38 +103,35 @@ func start(tx *fsm.Tx, e *log.Entry, body *schemepb.Start) error {
 	if err := user.Scheme.Force(tx, e, body.Scheme); err != nil {
 		return err
 	}
-	for _, key := range fsm.Keys(tx, skipped, nil) {
-		tx.Delete(skipped, key)
-	}
+	skipped.DeleteAll(tx)
 	row := &schemepb.Progress{Started: tx.Time().UnixNano(), Advanced: tx.Time().UnixNano()}
 	for _, r := range body.Renames {
 		if user.Exists(tx, r.From) && !IsPlanned(tx, r.From) {
-			tx.Put(planned, []byte(r.From), []byte(r.To))
+			planned.Put(tx, r.From, r.To)
 			row.Remaining++
 		}
 	}
-	tx.Save(ProgressTable, progressKey, row)
+	ProgressTable.Put(tx, progressKey, row)
 	return nil
 }
 
 // settle removes a user's planned rename, if there is one, and lets count record the outcome.
 func settle(tx *fsm.Tx, name string, count func(row *schemepb.Progress, to string)) {
-	to, ok := tx.Get(planned, []byte(name))
+	to, ok := planned.Get(tx, name)
 	if !ok {
 		return
 	}
-	var row schemepb.Progress
-	fsm.Load(tx, ProgressTable, progressKey, &row)
+	row := ProgressTable.Value(tx, progressKey)
 	row.Remaining, row.Advanced = row.Remaining-1, tx.Time().UnixNano()
-	count(&row, string(to))
-	tx.Delete(planned, []byte(name))
-	tx.Save(ProgressTable, progressKey, &row)
+	count(row, to)
+	planned.Delete(tx, name)
+	ProgressTable.Put(tx, progressKey, row)
 }
 
 func skip(tx *fsm.Tx, body *schemepb.Rename) error {
 	settle(tx, body.From, func(row *schemepb.Progress, to string) {
 		row.Skipped++
-		tx.Save(skipped, []byte(body.From), &schemepb.Rename{To: to, Reason: body.Reason})
+		skipped.Put(tx, body.From, &schemepb.Rename{To: to, Reason: body.Reason})
 	})
 	return nil
 }
@@ -149,11 +144,11 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 
 func deleteUser(tx *fsm.Tx, name string) error {
 	if tx.Version() >= SinceUserIDs {
-		tx.Delete(UserIDTable, []byte(name))
+		UserIDTable.Delete(tx, name)
 	}
 	if tx.Version() >= Since {
 		settle(tx, name, func(*schemepb.Progress, string) {})
-		tx.Delete(skipped, []byte(name))
+		skipped.Delete(tx, name)
 	}
 	return nil
 }

@@ -13,12 +13,12 @@ import (
 const SinceUserIDs log.ClusterVersion = 6
 
 // UserIDTable maps a JID to the one that the account had under the user-id scheme.
-var UserIDTable = fsm.NewTable[[]byte, []byte]("scheme.user-ids", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(SinceUserIDs)
+var UserIDTable = fsm.NewTable[string, string]("scheme.user-ids", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(SinceUserIDs)
 
 // UserID returns the JID that an account had under the user-id scheme, or else its present one.
 func UserID(r fsm.Reader, who jid.JID) jid.JID {
-	if id, ok := r.Get(UserIDTable, []byte(who.String())); ok {
-		return jid.MustParse(string(id))
+	if id, ok := UserIDTable.Get(r, who.String()); ok {
+		return jid.MustParse(id)
 	}
 	return who
 }
@@ -36,7 +36,7 @@ func setUserID(tx *fsm.Tx, body *schemepb.Rename) error {
 	case !user.Exists(tx, body.To):
 		return fault.New(fault.NotFound, "scheme.user-id", body.To, "no such user")
 	}
-	tx.Put(UserIDTable, []byte(body.To), []byte(id.String()))
+	UserIDTable.Put(tx, body.To, id.String())
 	return nil
 }
 
@@ -47,6 +47,6 @@ func retainUserID(tx *fsm.Tx, from, to string) {
 	}
 	id := UserID(tx, jid.MustParse(from)).String()
 	if id != to && (id != from || IsPlanned(tx, from) && user.Scheme.Get(tx, 0) == user.SchemeDirectoryURI) {
-		tx.Put(UserIDTable, []byte(to), []byte(id))
+		UserIDTable.Put(tx, to, id)
 	}
 }

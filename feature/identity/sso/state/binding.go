@@ -5,6 +5,7 @@ import (
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
+	"strings"
 
 	"muster/feature/identity/sso/state/ssopb"
 	"muster/fsm"
@@ -21,14 +22,16 @@ const MaxBindings = 32
 
 const providerSize = 16 // bytes of the hash
 
-var bindings = fsm.NewTable[[]byte, []byte]("sso.bindings", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(user.SinceAccountIDs) // user, Binding.Provider → Binding.Subject
+var bindings = fsm.NewTable[bindingKey, []byte]("sso.bindings", fsm.ByKey(1, fsm.WithAccount, fsm.Exported)).Since(user.SinceAccountIDs) // a row is the Binding.Subject
+
+type bindingKey struct{ User, Provider string }
 
 // Binding is a user's subject at one provider. It holds only hashes.
 type Binding = ssopb.Bind_Binding
 
 // NewBinding returns the Binding of a subject. scope names the provider and whatever else the subject depends on.
 func NewBinding(subject string, scope ...string) *Binding {
-	return &Binding{Provider: hex.EncodeToString(hash(string(fsm.Key(scope...)))[:providerSize]), Subject: hash(subject)}
+	return &Binding{Provider: hex.EncodeToString(hash(strings.Join(scope, "\x00"))[:providerSize]), Subject: hash(subject)}
 }
 
 // BindEntry binds an account, provided that it has the ID, if one is given. Faults: Conflict if it has another subject
@@ -44,30 +47,29 @@ func UnbindEntry(names ...string) *log.Entry {
 
 // Bound reports whether an account is bound at b's provider, and whether to b's subject.
 func Bound(r fsm.Reader, name string, b *Binding) (bound, same bool) {
-	subject, bound := r.Get(bindings, fsm.Key(name, b.Provider))
+	subject, bound := bindings.Get(r, bindingKey{name, b.Provider})
 	return bound, bytes.Equal(subject, b.Subject)
 }
 
 // Bindings returns the bindings of an account.
 func Bindings(r fsm.Reader, name string) (all []*Binding) {
-	r.Scan(bindings, fsm.Prefix(name), nil, func(k, v []byte) bool {
-		all = append(all, &Binding{Provider: fsm.SplitKey(k)[1], Subject: bytes.Clone(v)})
-		return true
-	})
+	for key, subject := range bindings.All(r, name) {
+		all = append(all, &Binding{Provider: key.Provider, Subject: bytes.Clone(subject)})
+	}
 	return all
 }
 
 // BoundUsers returns the JIDs of all accounts with a binding.
 func BoundUsers(r fsm.Reader) (all []string) {
-	for _, key := range fsm.Keys(r, bindings, nil) {
-		all = append(all, fsm.SplitKey(key)[0])
+	for key := range bindings.Keys(r) {
+		all = append(all, key.User)
 	}
 	return slices.Compact(all)
 }
 
 func bind(tx *fsm.Tx, body *ssopb.Bind) error {
 	for _, name := range body.ResetUsers {
-		unbind(tx, name)
+		bindings.DeleteAll(tx, name)
 	}
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "sso.bind", body.User, text) }
 	u, exists := user.Get(tx, body.User)
@@ -85,13 +87,7 @@ func bind(tx *fsm.Tx, body *ssopb.Bind) error {
 		case len(Bindings(tx, body.User)) >= MaxBindings:
 			return refuse(fault.TooLarge, "the account is bound at too many providers: ask your administrator to run muster sso unbind")
 		}
-		tx.Put(bindings, fsm.Key(body.User, b.Provider), b.Subject)
+		bindings.Put(tx, bindingKey{body.User, b.Provider}, b.Subject)
 	}
 	return nil
-}
-
-func unbind(tx *fsm.Tx, name string) {
-	for _, key := range fsm.Keys(tx, bindings, fsm.Prefix(name)) {
-		tx.Delete(bindings, key)
-	}
 }

@@ -1,11 +1,8 @@
 package state
 
 import (
-	"bytes"
 	"crypto/sha256"
-	"encoding/binary"
 	"slices"
-	"strings"
 	"time"
 
 	"muster/feature/identity/sso/state/ssopb"
@@ -47,35 +44,29 @@ func EndEntry(keys ...*ssopb.End_Key) *log.Entry {
 
 // Session returns a session that is valid at now; nil if there is none.
 func Session(r fsm.Reader, name, id string, now time.Time) *ssopb.Session {
-	var s ssopb.Session
-	if !fsm.Load(r, sessions, sessionKey(name, id), &s) || now.Unix() >= s.Expires || s.Enabled != Config(r).Enabled {
+	s, ok := sessions.Get(r, sessionKey{name, id})
+	if !ok || now.Unix() >= s.Expires || s.Enabled != Config(r).Enabled {
 		return nil
 	}
-	return &s
+	return s
 }
 
 // Sessions returns a user's stored sessions, including invalid ones.
-func Sessions(r fsm.Reader, name string) (all []*ssopb.Session) {
-	for _, s := range fsm.Rows[ssopb.Session](r, sessions, sessionKey(name, "")) {
-		all = append(all, s)
-	}
-	return all
+func Sessions(r fsm.Reader, name string) []*ssopb.Session {
+	return slices.Collect(sessions.Values(r, name))
 }
 
 // SessionsOfSubject returns the keys of the sessions that were started with a NameID.
 func SessionsOfSubject(r fsm.Reader, nameID string) (all []*ssopb.End_Key) {
-	r.Scan(subjects, hash(nameID), nil, func(k, _ []byte) bool {
-		name, id, _ := strings.Cut(string(k[sha256.Size:]), "\x00")
-		all = append(all, &ssopb.End_Key{User: name, Id: id})
-		return true
-	})
+	for key := range subjects.Range(r).Under(digest(hash(nameID))).Keys() {
+		all = append(all, &ssopb.End_Key{User: key.Session.User, Id: key.Session.ID})
+	}
 	return all
 }
 
 // Consumed reports whether an assertion is in the replay cache.
 func Consumed(r fsm.Reader, name, assertionID string) bool {
-	_, ok := r.Get(replays, append(hash(name), hash(assertionID)...))
-	return ok
+	return replays.Has(r, replayKey{digest(hash(name)), hash(assertionID)})
 }
 
 // SweepsDue returns how many End entries without sessions it takes to delete the expired rows, up to 10.
@@ -85,21 +76,20 @@ func SweepsDue(r fsm.Reader, now time.Time) int {
 
 // Cutoff returns when a user's right to log in was last revoked while single sign-on was configured; zero if never.
 func Cutoff(r fsm.Reader, name string) time.Time {
-	v, ok := r.Get(cutoffs, []byte(name))
+	at, ok := cutoffs.Get(r, name)
 	if !ok {
-		v, ok = r.Get(cutoffs, deletedKey(name))
+		at, ok = cutoffs.Get(r, deletedKey(name))
 	}
 	if !ok {
 		return time.Time{}
 	}
-	return time.Unix(0, number(v))
+	return time.Unix(0, at)
 }
 
 // EndedBy reports whether a change may have ended sessions, and whose; "" stands for all users.
 func EndedBy(c fsm.Change) (name string, ok bool) {
 	if c.Table == sessions && c.After == nil {
-		name, _, _ = strings.Cut(string(c.Key), "\x00")
-		return name, true
+		return sessions.KeyOf(c).User, true
 	}
 	return "", c.Table == configs
 }
@@ -109,37 +99,25 @@ func hash(text string) []byte {
 	return sum[:]
 }
 
-func encode(n int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(n)) }
-
-func number(b []byte) int64 { return int64(binary.BigEndian.Uint64(b)) }
-
-func deletedKey(name string) []byte { return append([]byte{0}, hash(name)...) }
-
-func sessionKey(name, id string) []byte { return []byte(name + "\x00" + id) }
-
-func expiryKey(at int64, row byte, key []byte) []byte {
-	return append(append(encode(at), row), key...)
-}
+func deletedKey(name string) string { return "\x00" + string(hash(name)) }
 
 func login(tx *fsm.Tx, body *ssopb.Login) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "sso.login", body.User, text) }
-	now, s, replay := tx.Time().Unix(), body.Session, append(hash(body.User), body.Assertion...)
+	now, s, replay := tx.Time().Unix(), body.Session, replayKey{digest(hash(body.User)), body.Assertion}
 	u, exists := user.Get(tx, body.User)
-	_, consumed := tx.Get(replays, replay)
 	recent := 0
-	tx.Scan(replays, hash(body.User), nil, func(_, until []byte) bool {
-		if number(until) > now {
+	for until := range replays.Range(tx).Under(replay.User).Values() {
+		if until > now {
 			recent++
 		}
-		return true
-	})
+	}
 	enabled := Config(tx).Enabled
 	switch {
 	case s.GetId() == "" || len(body.Assertion) != sha256.Size:
 		return refuse(fault.BadRequest, "malformed single sign-on session")
 	case enabled == 0:
 		return refuse(fault.NotAllowed, "single sign-on is disabled")
-	case consumed:
+	case replays.Has(tx, replay):
 		return refuse(fault.Unauthorized, "the assertion was already used (replay)")
 	case body.ReplayUntil <= now: // its cache entry may have been deleted
 		return refuse(fault.Gone, "the assertion has expired")
@@ -149,31 +127,32 @@ func login(tx *fsm.Tx, body *ssopb.Login) error {
 		return refuse(fault.Overloaded, "too many logins of this user: try again in a few minutes")
 	}
 	sweep(tx, sweepAtLogin)
-	tx.Put(replays, replay, encode(body.ReplayUntil))
-	tx.Put(expiries, expiryKey(body.ReplayUntil, replayRow, replay), nil)
+	replays.Put(tx, replay, body.ReplayUntil)
+	expiries.Add(tx, expiryKey{body.ReplayUntil, replayRow, replays.EncodeKey(replay)})
 
 	others := Sessions(tx, body.User)
 	for _, other := range others { // a group that the IdP no longer asserts is lost in all sessions
 		before := len(other.Groups)
-		if other.Groups = slices.DeleteFunc(other.Groups, func(g string) bool { return !slices.Contains(s.Groups, g) }); len(other.Groups) < before {
-			tx.Save(sessions, sessionKey(body.User, other.Id), other)
+		other.Groups = slices.DeleteFunc(other.Groups, func(g string) bool { return !slices.Contains(s.Groups, g) })
+		if len(other.Groups) < before {
+			sessions.Put(tx, sessionKey{body.User, other.Id}, other)
 		}
 	}
 	if len(others) >= MaxSessions {
 		first := slices.MinFunc(others, func(a, b *ssopb.Session) int { return int(a.Expires - b.Expires) })
-		deleteSession(tx, sessionKey(body.User, first.Id))
+		deleteSession(tx, sessionKey{body.User, first.Id})
 	}
-	key := sessionKey(body.User, s.Id)
+	key := sessionKey{body.User, s.Id}
 	s.Enabled = enabled
-	tx.Save(sessions, key, s)
-	tx.Put(subjects, append(hash(s.NameId), key...), nil)
-	tx.Put(expiries, expiryKey(s.Expires, sessionRow, key), nil)
+	sessions.Put(tx, key, s)
+	subjects.Add(tx, subjectKey{digest(hash(s.NameId)), key})
+	expiries.Add(tx, expiryKey{s.Expires, sessionRow, sessions.EncodeKey(key)})
 	return nil
 }
 
 func end(tx *fsm.Tx, body *ssopb.End) error {
 	for _, k := range body.Sessions {
-		deleteSession(tx, sessionKey(k.User, k.Id))
+		deleteSession(tx, sessionKey{k.User, k.Id})
 	}
 	if len(body.Sessions) == 0 {
 		sweep(tx, sweepAtEnd)
@@ -181,62 +160,59 @@ func end(tx *fsm.Tx, body *ssopb.End) error {
 	return nil
 }
 
-func deleteSession(tx *fsm.Tx, key []byte) {
-	var s ssopb.Session
-	if fsm.Load(tx, sessions, key, &s) {
-		tx.Delete(sessions, key)
-		tx.Delete(subjects, append(hash(s.NameId), key...))
-		tx.Delete(expiries, expiryKey(s.Expires, sessionRow, key))
+func deleteSession(tx *fsm.Tx, key sessionKey) {
+	if s, ok := sessions.Get(tx, key); ok {
+		sessions.Delete(tx, key)
+		subjects.Delete(tx, subjectKey{digest(hash(s.NameId)), key})
+		expiries.Delete(tx, expiryKey{s.Expires, sessionRow, sessions.EncodeKey(key)})
 	}
 }
 
 // expired returns up to limit keys of expiries.
-func expired(r fsm.Reader, now time.Time, limit int) (keys [][]byte) {
-	r.Scan(expiries, nil, nil, func(k, _ []byte) bool {
-		if number(k) > now.Unix() {
-			return false
+func expired(r fsm.Reader, now time.Time, limit int) (keys []expiryKey) {
+	for key := range expiries.Range(r).Limit(limit).Keys() {
+		if key.At > now.Unix() {
+			break
 		}
-		keys = append(keys, bytes.Clone(k))
-		return len(keys) < limit
-	})
+		keys = append(keys, key)
+	}
 	return keys
 }
 
 func sweep(tx *fsm.Tx, limit int) {
 	for _, k := range expired(tx, tx.Time(), limit) {
-		switch row, key := k[8], k[9:]; row {
+		switch k.Row {
 		case sessionRow:
-			deleteSession(tx, key)
+			deleteSession(tx, sessions.DecodeKey(k.Key))
 		case replayRow:
-			tx.Delete(replays, key)
+			replays.Delete(tx, replays.DecodeKey(k.Key))
 		case cutoffRow:
-			tx.Delete(cutoffs, key)
+			cutoffs.Delete(tx, string(k.Key))
 		}
-		tx.Delete(expiries, k)
+		expiries.Delete(tx, k)
 	}
 }
 
 func deleteSessions(tx *fsm.Tx, name string) {
 	for _, s := range Sessions(tx, name) {
-		deleteSession(tx, sessionKey(name, s.Id))
+		deleteSession(tx, sessionKey{name, s.Id})
 	}
 }
 
 // cutOff invalidates the tokens that the provider has issued for a JID so far.
 func cutOff(tx *fsm.Tx, name string) {
 	if tx.Version() >= Since && inUse(tx) {
-		tx.Put(cutoffs, []byte(name), encode(tx.Time().UnixNano()))
+		cutoffs.Put(tx, name, tx.Time().UnixNano())
 	}
 }
 
 // redateCutoffs keeps a revocation from refusing the tokens that are issued from now on.
 func redateCutoffs(tx *fsm.Tx, now time.Time) (bool, error) {
-	tx.Scan(cutoffs, nil, nil, func(k, v []byte) bool {
-		if number(v) > now.UnixNano() {
-			tx.Put(cutoffs, k, encode(now.UnixNano()))
+	for key, at := range cutoffs.All(tx) {
+		if at > now.UnixNano() {
+			cutoffs.Put(tx, key, now.UnixNano())
 		}
-		return true
-	})
+	}
 	return false, nil
 }
 
@@ -255,23 +231,27 @@ func userRenamed(tx *fsm.Tx, from, to string) error {
 }
 
 func userDeleted(tx *fsm.Tx, name string) error {
-	unbind(tx, name)
+	bindings.DeleteAll(tx, name)
 	deleteSessions(tx, name)
-	if _, ok := tx.Get(cutoffs, []byte(name)); ok {
-		tx.Delete(cutoffs, []byte(name))
+	if cutoffs.Has(tx, name) {
+		cutoffs.Delete(tx, name)
 	}
 	if tx.Version() >= Since && inUse(tx) {
-		tx.Put(cutoffs, deletedKey(name), encode(tx.Time().UnixNano()))
-		tx.Put(expiries, expiryKey(tx.Time().Add(deletedFor).Unix(), cutoffRow, deletedKey(name)), nil)
+		cutoffs.Put(tx, deletedKey(name), tx.Time().UnixNano())
+		expiries.Add(tx, expiryKey{tx.Time().Add(deletedFor).Unix(), cutoffRow, []byte(deletedKey(name))})
 	}
 	return nil
 }
 
 // revoked is fsm.Module.Revoked.
-func revoked(h fsm.History, c fsm.Change) fsm.Revocation {
-	name, id, _ := strings.Cut(string(c.Key), "\x00")
-	if _, restored := h.Restored.Get(sessions, c.Key); c.Table != sessions || c.After != nil || !restored || h.JID(name) == "" {
-		return fsm.Revocation{}
+func revoked(h fsm.History, c fsm.Change) (none fsm.Revocation) {
+	if c.Table != sessions || c.After != nil {
+		return none
 	}
-	return fsm.Revokes(name, "a single sign-on session ended", EndEntry(&ssopb.End_Key{User: name, Id: id}))
+
+	key := sessions.KeyOf(c)
+	if !sessions.Has(h.Restored, key) || h.JID(key.User) == "" {
+		return none
+	}
+	return fsm.Revokes(key.User, "a single sign-on session ended", EndEntry(&ssopb.End_Key{User: key.User, Id: key.ID}))
 }

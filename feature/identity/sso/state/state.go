@@ -7,6 +7,7 @@ package state
 
 import (
 	"bytes"
+	"crypto/sha256"
 
 	"muster/feature/identity/sso/state/ssopb"
 	"muster/fsm"
@@ -22,14 +23,33 @@ const Since log.ClusterVersion = 5
 const IssuerSetting = "sso.oidc_issuer"
 
 var (
-	configs  = fsm.NewTable[[]byte, []byte]("sso.config", fsm.Impersonal).Since(Since)                                  // configKey → ConfigRow
-	sessions = fsm.NewTable[[]byte, []byte]("sso.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since) // user, NUL, ID → Session
-	subjects = fsm.NewTable[[]byte, []byte]("sso.subjects", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)   // hash of the NameID, key in sessions → nothing
-	replays  = fsm.NewTable[[]byte, []byte]("sso.replays", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since)    // hash of the user, hash of the assertion ID → expiry
-	expiries = fsm.NewTable[[]byte, []byte]("sso.expiries", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)   // expiry, row type, key in sessions, replays or cutoffs → nothing
-	cutoffs  = fsm.NewTable[[]byte, []byte]("sso.cutoffs", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since)      // user, or NUL and the hash of a deleted one → time of the last revocation
+	configs  = fsm.NewTable[string, *ssopb.ConfigRow]("sso.config", fsm.Impersonal).Since(Since) // at configKey
+	sessions = fsm.NewTable[sessionKey, *ssopb.Session]("sso.sessions", fsm.ByKey(1, fsm.WithAccount, fsm.Credential)).Since(Since)
+	subjects = fsm.NewTable[subjectKey, fsm.None]("sso.subjects", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)
+	replays  = fsm.NewTable[replayKey, int64]("sso.replays", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since) // a row is the expiry
+	expiries = fsm.NewTable[expiryKey, fsm.None]("sso.expiries", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)
+	cutoffs  = fsm.NewTable[string, int64]("sso.cutoffs", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since) // user or deletedKey → time of the last revocation
 
-	configKey = []byte("saml")
+)
+
+const configKey = "saml"
+
+type (
+	digest     = [sha256.Size]byte
+	sessionKey struct{ User, ID string }
+	subjectKey struct {
+		NameID  digest
+		Session sessionKey
+	}
+	replayKey struct {
+		User      digest
+		Assertion []byte // hash of its ID
+	}
+	expiryKey struct {
+		At  int64
+		Row byte   // sessionRow, replayRow or cutoffRow
+		Key []byte // as stored in that row's table
+	}
 )
 
 // Module returns the module of single sign-on.
@@ -47,11 +67,7 @@ func Module() fsm.Module {
 }
 
 // Config returns the SAML configuration.
-func Config(r fsm.Reader) *ssopb.ConfigRow {
-	var row ssopb.ConfigRow
-	fsm.Load(r, configs, configKey, &row)
-	return &row
-}
+func Config(r fsm.Reader) *ssopb.ConfigRow { return configs.Value(r, configKey) }
 
 // ConfigureEntry changes the SAML configuration.
 func ConfigureEntry(change *ssopb.Configure) *log.Entry { return log.New(log.SSOConfigure, change) }
@@ -95,6 +111,6 @@ func configure(tx *fsm.Tx, body *ssopb.Configure) error {
 	if body.Recovery != nil {
 		row.Recovery = *body.Recovery
 	}
-	tx.Save(configs, configKey, row)
+	configs.Put(tx, configKey, row)
 	return nil
 }

@@ -61,6 +61,14 @@ func DisableEntry(u, service jid.JID, node string) *log.Entry {
 // List returns a user's XEP-0357 registrations in order of address and node.
 func List(r fsm.Reader, u jid.JID) (all []Service) { return listOf(r, u, false) }
 
+// Users returns the user of each registration.
+func Users(r fsm.Reader) (all []string) {
+	for key := range Services.Keys(r) {
+		all = append(all, key.User)
+	}
+	return all
+}
+
 // Registered reports whether a user's registration still exists.
 func Registered(r fsm.Reader, u jid.JID, s Service) bool {
 	return Services.Has(r, s.key(u.Bare().String()))
