@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"maps"
+
 	"muster/fsm"
 	"muster/log"
 )

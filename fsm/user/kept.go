@@ -1,8 +1,6 @@
 package user
 
-import (
-	"muster/fsm"
-)
+import "muster/fsm"
 
 // A deleted account's own rows move to its alias. Its memberships would be visible there, as in a room's member list,
 // so modules set them aside in this table, and check at a restore whether they still apply.

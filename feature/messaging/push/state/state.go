@@ -6,13 +6,14 @@ package state
 
 import (
 	"cmp"
+	"slices"
+
 	"muster/feature/messaging/push/state/pushpb"
 	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/log"
-	"slices"
 )
 
 // Limits of one user.
