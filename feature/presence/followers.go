@@ -29,7 +29,7 @@ func (f *Feature) watchFollowers(reg *router.Registry) {
 		forget(watchedOnlyIn(after, before))
 	})
 	reg.Watch(company.Followers, func(ch fsm.Change) {
-		view, _ := company.ViewOf(reg.Router().State(), fsm.SplitKey(ch.Key)[0])
+		view, _ := company.ViewOf(reg.Router().State(), company.Followers.KeyOf(ch).Group)
 		forget(watchedOnlyIn(view, company.View{}))
 	})
 	following.Watch(reg, f.followedChanged)

@@ -221,8 +221,8 @@ func groupOf(peerID, party string) group {
 // reportedMembers returns the members that peers have reported. Those of a removed peer count while it has walls here.
 func reportedMembers(r fsm.Reader) map[group][]string {
 	current := map[string]bool{}
-	for _, id := range append(fsm.Keys(r, peers.PeerTable, nil), fsm.Keys(r, state.PeerWalls, nil)...) {
-		current[string(id)] = true
+	for _, id := range slices.AppendSeq(slices.Collect(peers.PeerTable.Keys(r)), state.PeerWalls.Keys(r)) {
+		current[id] = true
 	}
 	all := map[group][]string{}
 	state.EachPeerMember(r, func(peerID string, m state.PeerMember, _ []string) {
@@ -344,13 +344,13 @@ func (f *Feature) watchWalls(reg *router.Registry) {
 	for _, t := range []fsm.AnyTable{state.Walls, groups.WallMembers, groups.Sources, state.PeerWalls, state.PeerWallMembers, peers.PeerTable} {
 		reg.Watch(t, func(ch fsm.Change) { f.refreshWalls(ch.Index) })
 	}
-	groupChanged := func(ch fsm.Change) {
-		if w := f.walls(); w != nil && w.groups[string(ch.Key)] {
-			f.refreshWalls(ch.Index)
+	groupChanged := func(id string, index uint64) {
+		if w := f.walls(); w != nil && w.groups[id] {
+			f.refreshWalls(index)
 		}
 	}
-	reg.Watch(groups.Groups, groupChanged)
-	reg.Watch(groups.Rosters, groupChanged) // below groups.Since
+	reg.Watch(groups.Groups, func(ch fsm.Change) { groupChanged(groups.Groups.KeyOf(ch), ch.Index) })
+	reg.Watch(groups.Rosters, func(ch fsm.Change) { groupChanged(groups.Rosters.KeyOf(ch), ch.Index) }) // below groups.Since
 	reg.Watch(duties.Duties, f.dutyChanged)
 }
 

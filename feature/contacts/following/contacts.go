@@ -162,14 +162,14 @@ func Watch(reg *router.Registry, fn func(c *router.Ctx)) {
 	r := reg.Router()
 	notify := func(follower string) { r.Active(jid.MustParse(follower), fn) }
 	notifyAll := func() {
-		for _, key := range fsm.Keys(r.State(), groups.Followers, nil) {
-			notify(fsm.SplitKey(key)[1])
+		for key := range groups.Followers.Keys(r.State()) {
+			notify(key.JID)
 		}
 	}
 
-	reg.Watch(groups.Followers, func(ch fsm.Change) { notify(fsm.SplitKey(ch.Key)[1]) })
+	reg.Watch(groups.Followers, func(ch fsm.Change) { notify(groups.Followers.KeyOf(ch).JID) })
 	reg.Watch(groups.Followed, func(ch fsm.Change) {
-		for _, follower := range groups.FollowersOf(r.State(), string(ch.Key)) {
+		for _, follower := range groups.FollowersOf(r.State(), groups.Followed.KeyOf(ch)) {
 			notify(follower)
 		}
 	})

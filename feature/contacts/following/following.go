@@ -83,8 +83,8 @@ func (f *Feature) access(id string) groups.Access {
 
 // updateAccess applies a change of the settings, walls, holds or roles to the followed groups.
 func (f *Feature) updateAccess(ctx context.Context) (more bool, err error) {
-	for _, key := range fsm.Keys(f.r.State(), groups.Followed, nil) {
-		view, followed := groups.ViewOf(f.r.State(), string(key))
+	for _, id := range slices.Collect(groups.Followed.Keys(f.r.State())) {
+		view, followed := groups.ViewOf(f.r.State(), id)
 		if due := f.access(view.ID); followed && due != view.Access {
 			if err := f.r.Propose(ctx, state.AccessEntry(view.ID, due)); err != nil {
 				return false, err

@@ -1,8 +1,8 @@
 package search
 
 import (
-	"bytes"
 	"cmp"
+	"maps"
 	"math/bits"
 	"slices"
 	"strings"
@@ -120,7 +120,7 @@ func (f *Feature) Changes(changes []fsm.Change) {
 	f.groups.Changes(changes)
 }
 
-// indexed lists the tables whose keys are the JIDs of changed entries.
+// indexed lists the tables whose keys are, like those of user.Table, the JIDs of changed entries.
 var indexed = []fsm.AnyTable{user.Table, details.Table, phones.Lines}
 
 func (x *index) mark(changes []fsm.Change) {
@@ -130,8 +130,8 @@ func (x *index) mark(changes []fsm.Change) {
 		switch {
 		case x.dirty == nil:
 		case slices.Contains(indexed, c.Table):
-			x.dirty[string(c.Key)] = true
-		case c.Table == config.SettingTable && bytes.Equal(c.Key, config.SettingKey(withDirectory.Name(), 0)):
+			x.dirty[user.Table.KeyOf(c)] = true
+		case c.Table == config.SettingTable && config.SettingTable.KeyOf(c) == config.SettingID{Name: withDirectory.Name(), Node: "0"}:
 			x.dirty = nil
 		}
 	}
@@ -171,8 +171,7 @@ func (x *index) refresh(r fsm.Reader) {
 	for address := range dirty {
 		e := entry{address: address}
 		if u, ok := user.Get(r, address); ok {
-			line, _ := r.Get(phones.Lines, []byte(address))
-			e = x.entryOf(&u, details.Get(r, address), string(line))
+			e = x.entryOf(&u, details.Get(r, address), phones.Lines.Value(r, address))
 		}
 		slot, known := x.slotOf(address)
 		if !known {
@@ -188,11 +187,7 @@ func (x *index) refresh(r fsm.Reader) {
 }
 
 func (x *index) rebuild(r fsm.Reader) {
-	stored, lines := details.All(r), map[string]string{}
-	r.Scan(phones.Lines, nil, nil, func(name, line []byte) bool {
-		lines[string(name)] = string(line)
-		return true
-	})
+	stored, lines := details.All(r), maps.Collect(phones.Lines.All(r))
 
 	all := make([]entry, 0, user.Count(r))
 	x.withLDAP = withDirectory.Get(r, 0)

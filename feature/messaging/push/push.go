@@ -132,7 +132,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(rooms.Affiliations, f.followed.changed)
 	reg.Watch(rooms.MemberGroups, f.followed.changed)
 	reg.Watch(groups.Groups, func(ch fsm.Change) {
-		if len(rooms.WithGroup(f.r.State(), string(ch.Key))) > 0 {
+		if len(rooms.WithGroup(f.r.State(), groups.Groups.KeyOf(ch))) > 0 {
 			f.followed.changed(ch)
 		}
 	})

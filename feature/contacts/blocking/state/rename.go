@@ -39,8 +39,8 @@ func renameUser(tx *fsm.Tx, from, to string) error {
 			}
 		}
 	})
-	for _, group := range earlierGroups(tx) {
-		tx.Move(groups.WallMembers, fsm.Key(group, from), fsm.Key(group, to))
+	for group := range groups.WallGroups.Keys(tx) {
+		groups.WallMembers.Move(tx, groups.MemberKey{Group: group, JID: from}, groups.MemberKey{Group: group, JID: to})
 	}
 	extendPeerMemberships(tx, from, to)
 	return moveLists(tx, from, to)
@@ -86,11 +86,11 @@ func shelveWalls(tx *fsm.Tx, from, to string) error {
 	if user.IsReserved(tx, from) {
 		restorePeerWalls(tx, from, to)
 	}
-	for _, group := range earlierGroups(tx) {
-		if value, ok := tx.Get(groups.WallMembers, fsm.Key(group, from)); ok {
-			tx.Put(groups.WallMembers, fsm.Key(group, to), value)
+	for group := range groups.WallGroups.Keys(tx) {
+		if key := (groups.MemberKey{Group: group, JID: from}); groups.WallMembers.Has(tx, key) {
+			groups.WallMembers.Add(tx, groups.MemberKey{Group: group, JID: to})
 			if !user.Exists(tx, from) {
-				tx.Delete(groups.WallMembers, fsm.Key(group, from))
+				groups.WallMembers.Delete(tx, key)
 			}
 		}
 	}

@@ -44,16 +44,16 @@ func membershipChange(later fsm.Reader, c fsm.Change) (id string, joined, left [
 			return "", nil, nil
 		}
 	case c.Table == groups.WallMembers && !groups.Unified(later):
-		key := fsm.SplitKey(c.Key)
-		if !hasGroup(later, key[0]) {
+		key := groups.WallMembers.KeyOf(c)
+		if !hasGroup(later, key.Group) {
 			return "", nil, nil
 		}
-		id, name = groups.WallID(key[0]), key[1]
+		id, name = groups.WallID(key.Group), key.JID
 	case c.Table == groups.Rosters && !groups.Unified(later) && c.After != nil:
 		ch, _ := groups.DecodeChange(c)
 		joined = slices.DeleteFunc(slices.Clone(ch.After.Members), ch.Before.Has)
 		left = slices.DeleteFunc(slices.Clone(ch.Before.Members), ch.After.Has)
-		return string(c.Key), joined, left
+		return groups.Rosters.KeyOf(c), joined, left
 	default:
 		return "", nil, nil
 	}

@@ -141,8 +141,8 @@ func Owner(c fsm.Change) (jid.JID, error) {
 func DeleteUser(tx *fsm.Tx, name string) error {
 	if tx.Version() >= 5 {
 		PrivacyTable.Delete(tx, name)
-		for _, group := range earlierGroups(tx) {
-			tx.Delete(groups.WallMembers, fsm.Key(group, name))
+		for group := range groups.WallGroups.Keys(tx) {
+			groups.WallMembers.Delete(tx, groups.MemberKey{Group: group, JID: name})
 		}
 	}
 	return unblockAll(tx, name)

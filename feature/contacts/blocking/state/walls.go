@@ -126,18 +126,8 @@ func DeleteGroupEntry(group string) *log.Entry {
 	return log.New(log.WallGroup, &blockingpb.GroupChange{Group: fsm.Text(group), Delete: true})
 }
 
-// earlierGroups returns the names of the wall groups below groups.Since.
-func earlierGroups(r fsm.Reader) (names []string) {
-	for _, key := range fsm.Keys(r, groups.WallGroups, nil) {
-		names = append(names, string(key))
-	}
-	return names
-}
-
 func hasGroup(r fsm.Reader, name string) bool {
-	_, earlier := r.Get(groups.WallGroups, []byte(name))
-	_, unified := r.Get(groups.Groups, []byte(groups.WallID(name)))
-	return earlier || unified
+	return groups.WallGroups.Has(r, name) || groups.Groups.Has(r, groups.WallID(name))
 }
 
 func checkName(op, name string) error {
@@ -213,13 +203,13 @@ func changeGroup(tx *fsm.Tx, body *blockingpb.GroupChange) error {
 		return groups.Update{ID: groups.WallID(body.Group), Name: body.Group, Put: groups.Plain(body.Add...), Remove: body.Remove}.Apply(tx)
 	}
 	if !hasGroup(tx, body.Group) {
-		tx.Put(groups.WallGroups, []byte(body.Group), nil)
+		groups.WallGroups.Add(tx, body.Group)
 	}
 	for _, text := range body.Add {
-		tx.Put(groups.WallMembers, fsm.Key(body.Group, text), nil)
+		groups.WallMembers.Add(tx, groups.MemberKey{Group: body.Group, JID: text})
 	}
 	for _, text := range body.Remove {
-		tx.Delete(groups.WallMembers, fsm.Key(body.Group, text))
+		groups.WallMembers.Delete(tx, groups.MemberKey{Group: body.Group, JID: text})
 	}
 	return nil
 }
@@ -233,9 +223,7 @@ func deleteGroup(tx *fsm.Tx, group string) error {
 	if groups.Unified(tx) {
 		return groups.Update{ID: groups.WallID(group), Delete: true}.Apply(tx)
 	}
-	for _, key := range fsm.Keys(tx, groups.WallMembers, fsm.Prefix(group)) {
-		tx.Delete(groups.WallMembers, key)
-	}
-	tx.Delete(groups.WallGroups, []byte(group))
+	groups.WallMembers.DeleteAll(tx, group)
+	groups.WallGroups.Delete(tx, group)
 	return nil
 }

@@ -110,7 +110,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnReload(reload)
 	reg.Watch(duties.Duties, func(fsm.Change) { reload() })
 	reg.Watch(groups.Groups, func(c fsm.Change) { // a holder was renamed or deleted
-		if groups.IsHolders(string(c.Key)) {
+		if groups.IsHolders(groups.Groups.KeyOf(c)) {
 			reload()
 		}
 	})
