@@ -22,7 +22,8 @@ func (*Feature) UserData() []userdata.Kind {
 type prefsData struct{ Archiving *state.Prefs }
 
 func getPrefs(r fsm.Reader, who jid.JID, _ userdata.MapJID) (out prefsData, have bool) {
-	if have = state.Table.Has(r, who.String()); have {
+	have = state.Table.Has(r, who.String())
+	if have {
 		out.Archiving = new(state.Get(r, who.String()))
 	}
 	return out, have

@@ -6,7 +6,6 @@
 package searchindex
 
 import (
-	"bytes"
 	"context"
 	"errors"
 	"path"
@@ -71,14 +70,15 @@ func (f *Feature) Setup(reg *router.Registry) error {
 
 // wakeOnBacklog returns a watch handler that counts new numbers.
 func wakeOnBacklog(wake jobs.Signal) func(fsm.Change) {
-	var last []byte
+	var last uint64
 	added := 0
 	return func(c fsm.Change) {
-		if c.Before != nil || bytes.Equal(c.Key, last) {
+		number := message.Messages.KeyOf(c) // records have the same keys
+		if c.Before != nil || number == last {
 			return
 		}
 
-		last = append(last[:0], c.Key...)
+		last = number
 		added++
 		if added%backlog == 0 {
 			wake.Send()

@@ -51,7 +51,8 @@ func NewestIn(r fsm.Reader, owner string) (newest uint64) {
 // ImportedEnds identifies the oldest and the newest imported message of an archive, so that caches can notice an import.
 func ImportedEnds(r fsm.Reader, owner string) (ends [2]uint64) {
 	s := source{r: r, q: &Query{Owner: owner}}
-	if s.scanPast(whole, false, func(at place) bool { ends[0] = at.N; return false }); ends[0] != 0 {
+	s.scanPast(whole, false, func(at place) bool { ends[0] = at.N; return false })
+	if ends[0] != 0 {
 		s.scanPast(whole, true, func(at place) bool { ends[1] = at.N; return false })
 	}
 	return ends

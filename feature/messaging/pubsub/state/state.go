@@ -370,7 +370,8 @@ func DecodeChange(r fsm.Reader, c fsm.Change) (e Event, ok bool) {
 	case Nodes:
 		return e, e.nodeChanged(key.Node, c)
 	case Items:
-		if e.Node, ok = GetNode(r, e.User, key.Node); !ok || c.After == nil {
+		e.Node, ok = GetNode(r, e.User, key.Node)
+		if !ok || c.After == nil {
 			return e, false // it was retracted, of which Retracted tells, or others came after it
 		}
 		row, _ := Items.After(c)
@@ -381,7 +382,8 @@ func DecodeChange(r fsm.Reader, c fsm.Change) (e Event, ok bool) {
 		authorRemoved := e.Node.Service && e.Item.Author == "" // a user was deleted; nothing was published
 		return e, !authorRemoved
 	case Retracted:
-		if e.Node, ok = GetNode(r, e.User, key.Node); !ok || c.After == nil {
+		e.Node, ok = GetNode(r, e.User, key.Node)
+		if !ok || c.After == nil {
 			return e, false
 		}
 		e.What, e.Gone = IsRetracted, Retracted.KeyOf(c).ID
