@@ -18,64 +18,82 @@ type Encoding interface {
 	DecodeStored(stored []byte) // must copy what it keeps
 }
 
-// codec converts between a table's keys or rows and their stored bytes. NewTable describes the layouts.
-type codec[T any] struct {
-	encode func(T) []byte
-	decode func([]byte) (T, error)
-	absent func() T // stands for a row that does not exist
+// layout is how a type of keys or rows is stored; see NewTable.
+type layout uint8
+
+const (
+	textLayout layout = iota
+	bytesLayout
+	ownLayout
+	messageLayout
+	fieldsLayout
+)
+
+func layoutOf(t reflect.Type) layout {
+	switch {
+	case t == reflect.TypeFor[string]():
+		return textLayout
+	case t == reflect.TypeFor[[]byte]():
+		return bytesLayout
+	case reflect.PointerTo(t).Implements(reflect.TypeFor[Encoding]()):
+		return ownLayout
+	case t.Implements(reflect.TypeFor[proto.Message]()):
+		return messageLayout
+	}
+	encodeFields(reflect.Zero(t), true) // panics now, not at the first write, if t has no layout
+	return fieldsLayout
 }
 
-var errLayout = errors.New("the stored bytes do not have the declared layout")
-
-func codecOf[T any]() codec[T] {
-	var zero T
-	c := codec[T]{absent: func() (zero T) { return zero }}
-
-	switch any(&zero).(type) {
-	case *string:
-		c.encode = func(v T) []byte { return []byte(*any(&v).(*string)) }
-		c.decode = func(b []byte) (v T, _ error) {
-			*any(&v).(*string) = string(b)
-			return v, nil
-		}
-		return c
-	case *[]byte:
-		c.encode = func(v T) []byte { return *any(&v).(*[]byte) }
-		c.decode = func(b []byte) (v T, _ error) {
-			*any(&v).(*[]byte) = b
-			return v, nil
-		}
-		return c
-	case Encoding:
-		c.encode = func(v T) []byte { return any(&v).(Encoding).EncodeStored() }
-		c.decode = func(b []byte) (v T, _ error) {
-			any(&v).(Encoding).DecodeStored(b)
-			return v, nil
-		}
-		return c
+//go:noinline
+func encode[T any](l layout, v T) []byte {
+	switch l {
+	case textLayout:
+		return []byte(*any(&v).(*string))
+	case bytesLayout:
+		return *any(&v).(*[]byte)
+	case ownLayout:
+		return any(new(v)).(Encoding).EncodeStored()
+	case messageLayout:
+		return Encode(any(v).(proto.Message))
 	}
+	return encodeFields(reflect.ValueOf(v), true)
+}
 
-	if _, ok := any(zero).(proto.Message); ok {
-		message := reflect.TypeFor[T]().Elem()
-		c.absent = func() T { return reflect.New(message).Interface().(T) }
-		c.encode = func(v T) []byte { return Encode(any(v).(proto.Message)) }
-		c.decode = func(b []byte) (T, error) {
-			v := c.absent()
-			return v, proto.UnmarshalOptions{Merge: true}.Unmarshal(b, any(v).(proto.Message))
-		}
-		return c
+// decode panics if the bytes do not have the layout.
+//
+//go:noinline
+func decode[T any](s *Storage, l layout, stored []byte) (v T) {
+	switch l {
+	case textLayout:
+		*any(&v).(*string) = string(stored)
+	case bytesLayout:
+		*any(&v).(*[]byte) = stored
+	case ownLayout:
+		p := new(T)
+		any(p).(Encoding).DecodeStored(stored)
+		return *p
+	case messageLayout:
+		return s.decodeMessage(any(v), stored).(T)
+	default:
+		s.decodeFields(&v, stored)
 	}
+	return v
+}
 
-	encodeFields(reflect.ValueOf(zero), true) // panics now, not at the first write, if T has no layout
-	c.encode = func(v T) []byte { return encodeFields(reflect.ValueOf(v), true) }
-	c.decode = func(b []byte) (v T, err error) {
-		rest, ok := decodeField(b, reflect.ValueOf(&v).Elem(), true)
-		if !ok || len(rest) > 0 {
-			err = errLayout
-		}
-		return v, err
+// decodeMessage returns a new message of the type of a nil one.
+func (s *Storage) decodeMessage(nilMessage any, stored []byte) any {
+	m := reflect.New(reflect.TypeOf(nilMessage).Elem()).Interface()
+	if len(stored) > 0 {
+		must(proto.UnmarshalOptions{Merge: true}.Unmarshal(stored, m.(proto.Message)), "fsm.decode", s.name)
 	}
-	return c
+	return m
+}
+
+func (s *Storage) decodeFields(target any, stored []byte) {
+	rest, ok := decodeField(stored, reflect.ValueOf(target).Elem(), true)
+	if !ok || len(rest) > 0 {
+		must(errors.New("the stored bytes do not have the declared layout"), "fsm.decode", s.name)
+	}
 }
 
 // encodeFields encodes a value that is the whole key or row if last is true, and otherwise its beginning.

@@ -20,6 +20,13 @@ type Storage struct {
 	unwatched bool
 }
 
+func newStorage(name string, personal Personal) *Storage {
+	if name == "" || strings.IndexByte(name, 0) >= 0 || strings.IndexByte(name, 0xff) >= 0 || name[0] == '!' {
+		panic("fsm: bad table name " + name)
+	}
+	return &Storage{name: name, prefix: append([]byte(name), 0), personal: personal}
+}
+
 // Name returns the table's name.
 func (s *Storage) Name() string { return s.name }
 

@@ -1,20 +1,16 @@
 package fsm
 
 import (
-	"bytes"
-	"fmt"
-	"strings"
-
 	"muster/log"
+	"reflect"
 )
 
 // Table is a named set of rows of type V in the replicated state, ordered by their stored keys of type K. Each table has
 // a digest: a checksum of its rows, which nodes compare to detect divergence. Declare each table once, as a package
 // variable. A key or row that cannot be decoded is a broken invariant: reading then panics.
 type Table[K, V any] struct {
-	s    *Storage
-	keys codec[K]
-	rows codec[V]
+	s          *Storage
+	keys, rows layout
 }
 
 // AnyTable is a Table of any types.
@@ -25,8 +21,8 @@ type AnyTable interface {
 	Bytes() *Table[[]byte, []byte]
 	// Row decodes a stored row.
 	Row(stored []byte) any
-	// Check returns an error unless a stored key and row decode, and encode to the same bytes again.
-	Check(key, row []byte) error
+	// Recode decodes a stored key and row, and encodes them again. Tests check the table's types with it.
+	Recode(key, row []byte) ([]byte, []byte)
 
 	storage() *Storage
 }
@@ -41,11 +37,7 @@ type AnyTable interface {
 //     such a string must not contain one; JIDs and names never do. Only the last field may be a []byte.
 //   - A type that implements Encoding has its own layout.
 func NewTable[K, V any](name string, personal Personal) *Table[K, V] {
-	if name == "" || strings.IndexByte(name, 0) >= 0 || strings.IndexByte(name, 0xff) >= 0 || name[0] == '!' {
-		panic("fsm: bad table name " + name)
-	}
-
-	t := &Table[K, V]{&Storage{name: name, prefix: append([]byte(name), 0), personal: personal}, codecOf[K](), codecOf[V]()}
+	t := &Table[K, V]{newStorage(name, personal), layoutOf(reflect.TypeFor[K]()), layoutOf(reflect.TypeFor[V]())}
 	t.s.declared = t
 	return t
 }
@@ -67,7 +59,7 @@ func (t *Table[K, V]) Unwatched() *Table[K, V] {
 // As declares a view of the same rows with other types: for one kind of row in a table that has several, or with V2 =
 // []byte to read single fields with EachField. Modules and watchers name the table itself, never a view.
 func (t *Table[K, V]) As[K2, V2 any]() *Table[K2, V2] {
-	return &Table[K2, V2]{t.s, codecOf[K2](), codecOf[V2]()}
+	return &Table[K2, V2]{t.s, layoutOf(reflect.TypeFor[K2]()), layoutOf(reflect.TypeFor[V2]())}
 }
 
 // Name returns the table's name.
@@ -75,7 +67,7 @@ func (t *Table[K, V]) Name() string { return t.s.name }
 
 // Get returns a row and whether it exists. A missing row is the zero value, or an empty protobuf message, never nil.
 func (t *Table[K, V]) Get(r Reader, key K) (V, bool) {
-	return t.rowOrAbsent(r.Get(t, t.keys.encode(key)))
+	return t.rowOrAbsent(r.Get(t, encode(t.keys, key)))
 }
 
 // Value is Get for a caller to whom a missing row is an empty one.
@@ -86,24 +78,24 @@ func (t *Table[K, V]) Value(r Reader, key K) V {
 
 // Has reports whether a row exists, without decoding it.
 func (t *Table[K, V]) Has(r Reader, key K) bool {
-	_, ok := r.Get(t, t.keys.encode(key))
+	_, ok := r.Get(t, encode(t.keys, key))
 	return ok
 }
 
 // Put writes a row.
-func (t *Table[K, V]) Put(tx *Tx, key K, row V) { tx.Put(t, t.keys.encode(key), t.rows.encode(row)) }
+func (t *Table[K, V]) Put(tx *Tx, key K, row V) { tx.Put(t, encode(t.keys, key), encode(t.rows, row)) }
 
 // Add writes an empty row, as in a table of None.
-func (t *Table[K, V]) Add(tx *Tx, key K) { t.Put(tx, key, t.rows.absent()) }
+func (t *Table[K, V]) Add(tx *Tx, key K) { t.Put(tx, key, *new(V)) }
 
 // Insert is a faster Put for a row that is certain to be new, because its key contains the current log index. Insert
 // does not read the previous row from the store. If the row does exist, the table's digest becomes wrong.
 func (t *Table[K, V]) Insert(tx *Tx, key K, row V) {
-	tx.Insert(t, t.keys.encode(key), t.rows.encode(row))
+	tx.Insert(t, encode(t.keys, key), encode(t.rows, row))
 }
 
 // Delete removes a row, if there is one.
-func (t *Table[K, V]) Delete(tx *Tx, key K) { tx.Delete(t, t.keys.encode(key)) }
+func (t *Table[K, V]) Delete(tx *Tx, key K) { tx.Delete(t, encode(t.keys, key)) }
 
 // PutOrDelete writes a row, or deletes it if keep is false.
 func (t *Table[K, V]) PutOrDelete(tx *Tx, key K, row V, keep bool) {
@@ -115,50 +107,35 @@ func (t *Table[K, V]) PutOrDelete(tx *Tx, key K, row V, keep bool) {
 }
 
 // Move changes the key of a row, if the row exists. It overwrites any row that already has the new key.
-func (t *Table[K, V]) Move(tx *Tx, from, to K) { tx.Move(t, t.keys.encode(from), t.keys.encode(to)) }
+func (t *Table[K, V]) Move(tx *Tx, from, to K) { tx.Move(t, encode(t.keys, from), encode(t.keys, to)) }
 
 // EncodeKey returns a key as it is stored, for a cursor or a reference in another row.
-func (t *Table[K, V]) EncodeKey(key K) []byte { return t.keys.encode(key) }
+func (t *Table[K, V]) EncodeKey(key K) []byte { return encode(t.keys, key) }
 
 // DecodeKey undoes EncodeKey.
-func (t *Table[K, V]) DecodeKey(stored []byte) K {
-	key, err := t.keys.decode(stored)
-	must(err, "fsm.decode", t.s.name)
-	return key
-}
+func (t *Table[K, V]) DecodeKey(stored []byte) K { return decode[K](t.s, t.keys, stored) }
 
 // Decode decodes a stored row.
-func (t *Table[K, V]) Decode(stored []byte) V {
-	row, err := t.rows.decode(stored)
-	must(err, "fsm.decode", t.s.name)
-	return row
-}
+func (t *Table[K, V]) Decode(stored []byte) V { return decode[V](t.s, t.rows, stored) }
 
-func (t *Table[K, V]) rowOrAbsent(stored []byte, exists bool) (V, bool) {
-	if !exists {
-		return t.rows.absent(), false
+func (t *Table[K, V]) rowOrAbsent(stored []byte, exists bool) (row V, _ bool) {
+	if exists || t.rows == messageLayout {
+		row = t.Decode(stored)
 	}
-	return t.Decode(stored), true
+	return row, exists
 }
 
 // Bytes implements AnyTable.
-func (t *Table[K, V]) Bytes() *Table[[]byte, []byte] { return t.As[[]byte, []byte]() }
+func (t *Table[K, V]) Bytes() *Table[[]byte, []byte] {
+	return &Table[[]byte, []byte]{t.s, bytesLayout, bytesLayout}
+}
 
 // Row implements AnyTable.
 func (t *Table[K, V]) Row(stored []byte) any { return t.Decode(stored) }
 
-// Check implements AnyTable.
-func (t *Table[K, V]) Check(key, row []byte) error {
-	k, err := t.keys.decode(key)
-	if err != nil || !bytes.Equal(t.keys.encode(k), key) {
-		return fmt.Errorf("table %s: the key %q is no %T", t.s.name, key, k)
-	}
-
-	v, err := t.rows.decode(row)
-	if err != nil || !bytes.Equal(t.rows.encode(v), row) {
-		return fmt.Errorf("table %s: the row %q at %q is no %T", t.s.name, row, key, v)
-	}
-	return nil
+// Recode implements AnyTable.
+func (t *Table[K, V]) Recode(key, row []byte) ([]byte, []byte) {
+	return t.EncodeKey(t.DecodeKey(key)), encode(t.rows, t.Decode(row))
 }
 
 func (t *Table[K, V]) storage() *Storage { return t.s }

@@ -68,30 +68,28 @@ func TestLayouts(t *testing.T) {
 	expectLayout(t, shouted{"a"}, "A")
 }
 
-func TestCheckRefusesOtherLayouts(t *testing.T) {
+func panics(fn func()) (panicked bool) {
+	defer func() { panicked = recover() != nil }()
+	fn()
+	return false
+}
+
+func TestOtherLayoutsAreRefused(t *testing.T) {
 	type key struct {
 		User string
 		N    uint32
 	}
 	table := fsm.NewTable[key, *fsmpb.If]("t", fsm.Impersonal)
-	if err := table.Check([]byte("a\x001234"), nil); err != nil {
-		t.Error(err)
-	}
+	table.Recode([]byte("a\x001234"), nil)
 
 	for _, c := range [][2]string{{"a", ""}, {"a\x00123", ""}, {"a\x0012345", ""}, {"a\x001234", "\xff"}} {
-		if table.Check([]byte(c[0]), []byte(c[1])) == nil {
+		if !panics(func() { table.Recode([]byte(c[0]), []byte(c[1])) }) {
 			t.Errorf("key %q with row %q was accepted", c[0], c[1])
 		}
 	}
-}
-
-func TestTypeWithoutLayoutIsRefused(t *testing.T) {
-	defer func() {
-		if recover() == nil {
-			t.Error("a table with int rows was declared")
-		}
-	}()
-	fsm.NewTable[string, int]("t", fsm.Impersonal)
+	if !panics(func() { fsm.NewTable[string, int]("t", fsm.Impersonal) }) {
+		t.Error("a table with int rows was declared")
+	}
 }
 
 func TestMissingMessageIsEmpty(t *testing.T) {

@@ -1,7 +1,9 @@
 package fsmtest
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
 	"sync"
 	"testing"
 	"time"
@@ -120,12 +122,13 @@ func (r *Rig) Verify() {
 	}
 }
 
-// CheckTypes returns an error for the first key or row that does not have its table's type; see fsm.AnyTable.Check.
+// CheckTypes returns an error for the first key or row that changes when it is decoded and encoded again. It panics
+// if one cannot be decoded.
 func CheckTypes(m *fsm.Machine) error {
 	for _, t := range m.Tables() {
 		for key, row := range t.Bytes().All(m) {
-			if err := t.Check(key, row); err != nil {
-				return err
+			if k, v := t.Recode(key, row); !bytes.Equal(k, key) || !bytes.Equal(v, row) {
+				return fmt.Errorf("table %s: its types turn %q: %q into %q: %q", t.Name(), key, row, k, v)
 			}
 		}
 	}
