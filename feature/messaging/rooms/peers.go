@@ -43,13 +43,13 @@ func (f *Feature) ProbeUser(who jid.JID) {
 // watchHolders removes a peer's user from this node's rooms when the account loses its JID. The routing does not change
 // if the JID is reused at once.
 func (f *Feature) watchHolders(reg *router.Registry) {
-	changed := func(ch fsm.Change) {
-		if who, err := jid.Parse(string(ch.Key)); err == nil && ch.After != nil {
+	changed := func(name string, ch fsm.Change) {
+		if who, err := jid.Parse(name); err == nil && ch.After != nil {
 			f.eachJoined(who, func(c *router.Ctx, r *room) { r.expelPredecessor(c, who) })
 		}
 	}
-	reg.Watch(user.HandoverTable, changed)
-	reg.Watch(user.RenameTable, changed)
+	reg.Watch(user.HandoverTable, func(ch fsm.Change) { changed(user.HandoverTable.KeyOf(ch), ch) })
+	reg.Watch(user.RenameTable, func(ch fsm.Change) { changed(user.RenameTable.KeyOf(ch), ch) })
 	reg.OnReload(func() { f.eachOpen(func(c *router.Ctx, r *room) { r.expelPredecessors(c) }) })
 }
 

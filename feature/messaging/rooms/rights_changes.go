@@ -7,6 +7,7 @@ import (
 	rolestate "muster/feature/identity/roles/state"
 	"muster/feature/messaging/rooms/state"
 	"muster/fsm"
+	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/router"
@@ -56,7 +57,7 @@ func (f *Feature) totpChanged(change fsm.Change) {
 
 // totpRequirementChanged demotes the administrators who are in rooms when a second factor becomes required.
 func (f *Feature) totpRequirementChanged(change fsm.Change) {
-	if fsm.SplitKey(change.Key)[0] != rolestate.RequireTOTP.Name() {
+	if config.SettingTable.KeyOf(change).Name != rolestate.RequireTOTP.Name() {
 		return
 	}
 	f.eachOpen(func(c *router.Ctx, r *room) {
