@@ -32,7 +32,7 @@ type rosterScans struct {
 }
 
 func (r *rosterScans) Scan(t fsm.AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
-	if t == rosterstate.Rosters {
+	if t.Name() == rosterstate.Rosters.Name() {
 		r.count++
 	}
 	r.Reader.Scan(t, prefix, from, fn)
