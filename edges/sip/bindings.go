@@ -14,8 +14,9 @@ import (
 // the next one to any node. That node applies the request to the other nodes' bindings as well.
 
 const (
-	askBindings  rpc.Node[unbind, []binding] = "sip.bindings"
-	bindingsTime                             = 2 * time.Second // for another node to answer; if it has failed, its bindings are gone anyway
+	askBindings rpc.Node[unbind, []binding] = "sip.bindings"
+
+	bindingsTime = 2 * time.Second // for another node to answer; if it has failed, its bindings are gone anyway
 )
 
 // unbind is the part of a REGISTER that removes bindings from a node.

@@ -32,7 +32,8 @@ type nested struct {
 
 const (
 	askNested rpc.Node[*[]Nested, []Nested] = "components.nested" // which features programs have, that are connected to a node
-	maxNested                               = 200                 // features of a program for one namespace
+
+	maxNested = 200 // features of a program for one namespace
 )
 
 // learn asks a program that has connected here for its features, and has all nodes know them.

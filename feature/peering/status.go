@@ -18,8 +18,9 @@ import (
 )
 
 const (
-	askStatus  rpc.Node[rpc.None, map[string]nodeReport] = "peering.status" // by peer ID
-	askTimeout                                           = 3 * time.Second
+	askStatus rpc.Node[rpc.None, map[string]nodeReport] = "peering.status" // by peer ID
+
+	askTimeout = 3 * time.Second
 )
 
 // The states of a step in PeerStatus and Probe.

@@ -16,7 +16,8 @@ import (
 
 const (
 	methodVersion rpc.Peer[rpc.None, string] = "cluster.version" // in decimal
-	versionEvery                             = time.Minute
+
+	versionEvery = time.Minute
 )
 
 var (

@@ -19,7 +19,8 @@ import (
 // A failover therefore does not send the failed node's clients to CUCM.
 const (
 	askRemember rpc.Actor[tokenRecord, rpc.None] = "jabber.remember-token"
-	tokensRow                                    = "cucm-tokens"
+
+	tokensRow = "cucm-tokens"
 
 	trustedFor    = 30 * time.Second // for new sessions; it spans the SOAP and the XMPP step of one login
 	rememberedFor = 24 * time.Hour   // CUCM's longest token lifetime

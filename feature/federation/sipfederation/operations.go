@@ -40,8 +40,9 @@ type Status struct {
 }
 
 const (
-	askStatus  rpc.Node[rpc.None, []sipdomain.Status] = "sipfederation.status"
-	statusTime                                        = 3 * time.Second
+	askStatus rpc.Node[rpc.None, []sipdomain.Status] = "sipfederation.status"
+
+	statusTime = 3 * time.Second
 )
 
 func (f *Feature) localStatus(rpc.None) []sipdomain.Status {

@@ -10,8 +10,9 @@ import (
 )
 
 const (
-	askNode    rpc.Node[*challenges, Node] = "acme.node" // a nil request only asks for the status
-	askTimeout                             = 3 * time.Second
+	askNode rpc.Node[*challenges, Node] = "acme.node" // a nil request only asks for the status
+
+	askTimeout = 3 * time.Second
 )
 
 // Node is one node's part in the status.

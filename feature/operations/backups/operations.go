@@ -23,7 +23,8 @@ import (
 const (
 	askList  rpc.Node[rpc.None, *backupfile.Folder] = "backups.list"
 	askCheck rpc.Node[order, refusal]               = "backups.check"
-	askTime                                         = 5 * time.Second
+
+	askTime = 5 * time.Second
 )
 
 // Operations implements operation.Declarer.

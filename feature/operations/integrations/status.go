@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	askStatus  rpc.Node[rpc.None, []Server] = "integration.status"
-	askTimeout                              = 3 * time.Second
-	noResponse                              = "no response"
+	askStatus rpc.Node[rpc.None, []Server] = "integration.status"
+
+	askTimeout = 3 * time.Second
+	noResponse = "no response"
 )
 
 var (

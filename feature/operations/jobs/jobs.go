@@ -26,10 +26,11 @@ import (
 )
 
 const (
-	askStatus    rpc.Node[rpc.None, []Job] = "job.status"
-	askTimeout                             = 3 * time.Second
-	alarmAfter                             = 5 * time.Minute // of failures without a success
-	maxKeysShown                           = 5               // failing keys in one error text; a job can have thousands
+	askStatus rpc.Node[rpc.None, []Job] = "job.status"
+
+	askTimeout   = 3 * time.Second
+	alarmAfter   = 5 * time.Minute // of failures without a success
+	maxKeysShown = 5               // failing keys in one error text; a job can have thousands
 )
 
 var (

@@ -15,7 +15,8 @@ import (
 
 const (
 	askProblem rpc.Node[rpc.None, *string] = "siem.problem"
-	askTimeout                             = 3 * time.Second
+
+	askTimeout = 3 * time.Second
 )
 
 // Operations implements operation.Declarer.

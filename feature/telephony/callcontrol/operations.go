@@ -200,8 +200,9 @@ type NodeStatus struct {
 }
 
 const (
-	askStatus     rpc.Node[rpc.None, NodeStatus] = "callcontrol.status"
-	statusTimeout                                = 3 * time.Second
+	askStatus rpc.Node[rpc.None, NodeStatus] = "callcontrol.status"
+
+	statusTimeout = 3 * time.Second
 )
 
 func (f *Feature) localStatus() (out NodeStatus) {

@@ -13,8 +13,9 @@ import (
 )
 
 const (
-	askPeers     rpc.Node[rpc.None, []Peer] = "phones.peers"
-	askPeersTime                            = 3 * time.Second
+	askPeers rpc.Node[rpc.None, []Peer] = "phones.peers"
+
+	askPeersTime = 3 * time.Second
 )
 
 // trunks is the SIP edge's view of trunks and presence gateways.

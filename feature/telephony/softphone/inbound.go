@@ -20,9 +20,10 @@ import (
 // The stanzas of clients arrive at the node of the number's actor, which passes them to the node of their call.
 
 const (
-	rpcStart   rpc.Node[proposal, outcome]       = "softphone.start"
-	rpcStanza  rpc.Node[stanza.Binary, rpc.None] = "softphone.stanza"
-	rpcTimeout                                   = 2 * time.Second
+	rpcStart  rpc.Node[proposal, outcome]       = "softphone.start"
+	rpcStanza rpc.Node[stanza.Binary, rpc.None] = "softphone.stanza"
+
+	rpcTimeout = 2 * time.Second
 )
 
 // bounce returns the fault with which the queue sends an error to a stanza's sender, and does not retry.

@@ -43,8 +43,9 @@ type GatewayStatus struct {
 }
 
 const (
-	rpcStatus     rpc.Node[rpc.None, softphone.NodeStatus] = "softphone.status"
-	statusTimeout                                          = 3 * time.Second
+	rpcStatus rpc.Node[rpc.None, softphone.NodeStatus] = "softphone.status"
+
+	statusTimeout = 3 * time.Second
 )
 
 func (f *Feature) serveStatus(rpc.None) softphone.NodeStatus {
