@@ -58,6 +58,18 @@ func MoveRows(tables ...AnyTable) RenameHook {
 	}
 }
 
+// DeleteRows returns a Module.UserDeleted hook for tables whose keys are the user's JID or start with it.
+func DeleteRows(tables ...AnyTable) func(tx *Tx, user string) error {
+	return func(tx *Tx, user string) error {
+		for _, t := range tables {
+			rows := t.Bytes()
+			rows.Delete(tx, []byte(user))
+			rows.DeleteAll(tx, user)
+		}
+		return nil
+	}
+}
+
 // Move changes the key of a row, if the row exists. It overwrites any row that already has the new key.
 func (tx *Tx) Move(t AnyTable, from, to []byte) {
 	if value, ok := tx.Get(t, from); ok {

@@ -16,7 +16,7 @@ import (
 
 var guideBlock = regexp.MustCompile("(?s)(?:`([^`\n]+)`\n)?```(go|proto|)\n(.*?)```")
 
-// TestGuideExample adds the feature and the edge of docs/adding-a-feature.md, as printed, to a copy of the
+// TestGuideExample adds the features and the edge of docs/adding-a-feature.md, as printed, to a copy of the
 // repository and runs the tests that concern them. A new kind recompiles every package, hence the tag: make suite NAME=guide.
 func TestGuideExample(t *testing.T) {
 	files := guideFiles(t)
@@ -53,6 +53,7 @@ func TestGuideExample(t *testing.T) {
 		"./feature/contacts/motto/state -update",
 		"./feature/contacts/motto/... ./edges/quote ./log ./cmd/internal/modules",
 		"./cmd/internal/scenarios -run=^TestScenarios$/^contacts$/^motto$|^(TestAdvertisedIsThere|TestRequestsAreComplete|TestSpecifications)$",
+		"./cmd/internal/scenarios -run=^TestScenarios$/^messaging$/^rooms$/^gavel$",
 		"./internal/tidy -run=^(TestImports|TestDocumented|TestStatePackagesArePure|TestKindOwnersExist)$",
 	} {
 		cmd := exec.Command("go", append([]string{"test"}, strings.Fields(args)...)...)
@@ -96,6 +97,9 @@ func guideFiles(t *testing.T) map[string]string {
 		case strings.Contains(text, "motto.New()"):
 			insert(features, "import (\n", "\t\"muster/feature/contacts/motto\"\n")
 			insert(features, "\t\taccount.New(accountHasData, ldap.CheckNewJID),\n", text)
+		case strings.Contains(text, "gavel.New("):
+			insert(features, "import (\n", "\t\"muster/feature/messaging/rooms/gavel\"\n")
+			insert(features, "\t\troomimports.New(groups),\n", text)
 		case strings.Contains(text, "quote.Edge()"):
 			insert(edges, "import (\n", "\t\"muster/edges/quote\"\n")
 			insert(edges, "[]edges.Edge{\n", text)
