@@ -33,9 +33,9 @@ func benchModule(inserts bool) fsm.Module {
 				}
 				key := fmt.Appendf(nil, "%d\x00user%04d@example.test\x00%016x.%x", i, e.Body[8], tx.Index(), e.Body[:8])
 				if inserts {
-					tx.Insert(benchTable, key, value)
+					benchTable.Insert(tx, key, value)
 				} else {
-					tx.Put(benchTable, key, value)
+					benchTable.Put(tx, key, value)
 				}
 			}
 			return nil

@@ -19,7 +19,7 @@ type Condition struct {
 
 // TagOf returns a hash of a row's content, or "" if the row does not exist.
 func TagOf(r Reader, t AnyTable, key []byte) string {
-	row, ok := r.Get(t, key)
+	row, ok := r.Get(t.storage(), key)
 	if !ok {
 		return ""
 	}

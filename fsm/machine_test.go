@@ -39,15 +39,15 @@ func applyToy(tx *fsm.Tx, e *log.Entry) error {
 		if err := fsm.CheckRevision(e, 7); err != nil {
 			return err
 		}
-		tx.Put(toys, []byte(words[1]), []byte(strings.Join(words[2:], " ")))
+		toys.Put(tx, []byte(words[1]), []byte(strings.Join(words[2:], " ")))
 	case "del":
-		tx.Delete(toys, []byte(words[1]))
+		toys.Delete(tx, []byte(words[1]))
 	case "fail":
 		return fault.New(fault.Conflict, "toy", "", "told to fail")
 	case "fail-declared":
 		return errToy.New("", words[1])
 	case "fail-after":
-		tx.Put(toys, []byte(words[1]), nil)
+		toys.Put(tx, []byte(words[1]), nil)
 		tx.SetVersion(9)
 		tx.SetResult([]byte("lost"))
 		return fault.New(fault.Conflict, "toy", "", strings.Repeat("long ", 20_000))
@@ -58,7 +58,7 @@ func applyToy(tx *fsm.Tx, e *log.Entry) error {
 	case "back":
 		tx.SetResult([]byte(dumpBack(tx, words[1:]...)))
 	case "time":
-		tx.Put(times, []byte("now"), []byte(tx.Time().Format(time.RFC3339)))
+		times.Put(tx, []byte("now"), []byte(tx.Time().Format(time.RFC3339)))
 	case "version":
 		tx.SetVersion(tx.Version() + 1)
 	}
@@ -74,11 +74,8 @@ func dump(r fsm.Reader, args ...string) string {
 	if len(args) > 1 {
 		from = []byte(args[1])
 	}
-	var out []string
-	r.Scan(toys, prefix, from, func(k, v []byte) bool {
-		out = append(out, string(k)+"="+string(v))
-		return len(out) < 5
-	})
+	rows := toys.Range(r).StartingWith(string(prefix)).From(from)
+	out := rows.Limit(5).Map(func(k, v []byte) string { return string(k) + "=" + string(v) })
 	return strings.Join(out, " ")
 }
 
@@ -91,11 +88,11 @@ func dumpBack(r fsm.Reader, args ...string) string {
 	if len(args) > 1 {
 		before = []byte(args[1])
 	}
-	var out []string
-	r.ScanBack(toys, prefix, before, func(k, v []byte) bool {
-		out = append(out, string(k)+"="+string(v))
-		return len(out) < 5
-	})
+	rows := toys.Range(r).StartingWith(string(prefix)).Backward()
+	if before != nil {
+		rows = rows.Before(before)
+	}
+	out := rows.Limit(5).Map(func(k, v []byte) string { return string(k) + "=" + string(v) })
 	return strings.Join(out, " ")
 }
 
@@ -235,11 +232,11 @@ func TestUnwatchedTablesAreStoredAndDigested(t *testing.T) {
 	index := fsm.NewTable[[]byte, []byte]("test.index", fsm.Impersonal).Unwatched()
 	r := fsmtest.New(t, fsm.Module{Name: "fsm/config", Tables: []fsm.AnyTable{index, toys},
 		Handlers: map[log.Kind]fsm.Handler{log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
-			tx.Put(index, []byte("i"), []byte("1"))
+			index.Put(tx, []byte("i"), []byte("1"))
 			return applyToy(tx, e)
 		}}})
 	r.Must(line("put a 1"))
-	if _, stored := r.M.Get(index, []byte("i")); !stored || len(r.Changes) != 1 || r.Changes[0].Table != toys {
+	if _, stored := index.Get(r.M, []byte("i")); !stored || len(r.Changes) != 1 || r.Changes[0].Table != toys {
 		t.Errorf("stored: %v; changes: %v", stored, r.Changes)
 	}
 	r.Verify()
@@ -309,10 +306,10 @@ func TestIdempotency(t *testing.T) {
 // with correct digests and changes.
 func TestInsert(t *testing.T) {
 	steps := map[string]func(tx *fsm.Tx, key []byte){
-		"insert":        func(tx *fsm.Tx, key []byte) { tx.Insert(toys, key, []byte("1")) },
-		"insert, put":   func(tx *fsm.Tx, key []byte) { tx.Insert(toys, key, nil); tx.Put(toys, key, []byte("1")) },
-		"insert, gone":  func(tx *fsm.Tx, key []byte) { tx.Insert(toys, key, []byte("1")); tx.Delete(toys, key) },
-		"deleted first": func(tx *fsm.Tx, key []byte) { tx.Delete(toys, key); tx.Insert(toys, key, []byte("1")) },
+		"insert":        func(tx *fsm.Tx, key []byte) { toys.Insert(tx, key, []byte("1")) },
+		"insert, put":   func(tx *fsm.Tx, key []byte) { toys.Insert(tx, key, nil); toys.Put(tx, key, []byte("1")) },
+		"insert, gone":  func(tx *fsm.Tx, key []byte) { toys.Insert(tx, key, []byte("1")); toys.Delete(tx, key) },
+		"deleted first": func(tx *fsm.Tx, key []byte) { toys.Delete(tx, key); toys.Insert(tx, key, []byte("1")) },
 	}
 	names := []string{"insert", "insert, put", "insert, gone", "deleted first"} // fixed order, unlike map iteration
 	r := fsmtest.New(t, fsm.Module{Name: "fsm/config", Tables: []fsm.AnyTable{toys}, Handlers: map[log.Kind]fsm.Handler{
@@ -320,17 +317,17 @@ func TestInsert(t *testing.T) {
 			for _, name := range names {
 				steps[name](tx, fmt.Appendf(nil, "%016x.%s.%s", tx.Index(), name, e.Body))
 			}
-			if v, ok := tx.Get(toys, fmt.Appendf(nil, "%016x.insert.%s", tx.Index(), e.Body)); string(v) != "1" || !ok {
+			if v, ok := toys.Get(tx, fmt.Appendf(nil, "%016x.insert.%s", tx.Index(), e.Body)); string(v) != "1" || !ok {
 				t.Errorf("the entry itself reads %q %v", v, ok)
 			}
 			return nil
 		},
 		log.SettingReset: func(tx *fsm.Tx, e *log.Entry) error { // deletes a row inserted earlier in the same record
 			key := fmt.Appendf(nil, "%016x.insert.%s", tx.Index(), e.Body)
-			if _, ok := tx.Get(toys, key); !ok {
+			if _, ok := toys.Get(tx, key); !ok {
 				t.Error("a later entry does not see the row")
 			}
-			tx.Delete(toys, key)
+			toys.Delete(tx, key)
 			return nil
 		},
 	}})
@@ -417,14 +414,14 @@ func TestTimeNeverGoesBack(t *testing.T) {
 	}
 	for _, step := range []struct{ entry, want time.Duration }{{0, 0}, {time.Hour, time.Hour}, {time.Minute, time.Hour}, {2 * time.Hour, 2 * time.Hour}} {
 		r.Must(at(step.entry))
-		got, _ := r.M.Get(times, []byte("now"))
+		got, _ := times.Get(r.M, []byte("now"))
 		if want := fsmtest.Start.Add(step.want).Format(time.RFC3339); string(got) != want {
 			t.Errorf("entry at +%v: machine time %s, want %s", step.entry, got, want)
 		}
 	}
 	again := fsmtest.Over(t, r.Store, toy())
 	again.Must(at(0))
-	if got, _ := again.M.Get(times, []byte("now")); string(got) != fsmtest.Start.Add(2*time.Hour).Format(time.RFC3339) {
+	if got, _ := times.Get(again.M, []byte("now")); string(got) != fsmtest.Start.Add(2*time.Hour).Format(time.RFC3339) {
 		t.Errorf("after a restart the time is %s", got)
 	}
 }
@@ -560,7 +557,7 @@ func TestViewIsStableAndDigestsDetectChanges(t *testing.T) {
 		t.Fatalf("index %d, %v", index, err)
 	}
 	r.Must(line("put a 2"), line("put b 1"))
-	if got, ok := v.Get(toys, []byte("a")); string(got) != "1" || !ok || v.Index() != 1 || dump(v) != "a=1" {
+	if got, ok := toys.Get(v, []byte("a")); string(got) != "1" || !ok || v.Index() != 1 || dump(v) != "a=1" {
 		t.Errorf("the view moved: %q at %d, %s", got, v.Index(), dump(v))
 	}
 	_, after, _ := r.M.Digests()

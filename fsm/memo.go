@@ -71,18 +71,18 @@ func (s *readSet) record(t *Storage) {
 	}
 }
 
-func (s *readSet) Get(t AnyTable, key []byte) ([]byte, bool) {
-	s.record(t.storage())
+func (s *readSet) Get(t *Storage, key []byte) ([]byte, bool) {
+	s.record(t)
 	return s.m.Get(t, key)
 }
 
-func (s *readSet) Scan(t AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
-	s.record(t.storage())
+func (s *readSet) Scan(t *Storage, prefix, from []byte, fn func(key, value []byte) bool) {
+	s.record(t)
 	s.m.Scan(t, prefix, from, fn)
 }
 
-func (s *readSet) ScanBack(t AnyTable, prefix, before []byte, fn func(key, value []byte) bool) {
-	s.record(t.storage())
+func (s *readSet) ScanBack(t *Storage, prefix, before []byte, fn func(key, value []byte) bool) {
+	s.record(t)
 	s.m.ScanBack(t, prefix, before, fn)
 }
 

@@ -14,7 +14,7 @@ type Range[K, V any] struct {
 
 // Range selects the rows whose keys begin with the given string fields, or all rows.
 func (t *Table[K, V]) Range(r Reader, leading ...string) Range[K, V] {
-	return Range[K, V]{t, newSpan(r, t, leading)}
+	return Range[K, V]{t, newSpan(r, t.s, leading)}
 }
 
 // All is short for Range(r, leading...).All().
@@ -144,7 +144,7 @@ func (g Range[K, V]) Update(tx *Tx, change func(V) bool) {
 	g.s.each(func(key, stored []byte) bool {
 		row := g.t.Decode(stored)
 		if change(row) {
-			tx.Put(g.t, key, encode(g.t.rows, row))
+			tx.put(g.t.s, key, encode(g.t.rows, row), false)
 		}
 		return true
 	})

@@ -31,11 +31,11 @@ type rowBatch struct {
 }
 
 // Get implements Reader.
-func (r *readAhead) Get(t AnyTable, key []byte) ([]byte, bool) {
-	b := r.batches[t.storage()]
+func (r *readAhead) Get(t *Storage, key []byte) ([]byte, bool) {
+	b := r.batches[t]
 	if b == nil || b.endsBefore(key) {
 		b = scanBatch(r.Reader, t, key)
-		r.batches[t.storage()] = b
+		r.batches[t] = b
 	}
 	if bytes.Compare(key, b.first) < 0 {
 		return r.Reader.Get(t, key)
@@ -52,7 +52,7 @@ func (b *rowBatch) endsBefore(key []byte) bool {
 	return !b.reachesEnd && bytes.Compare(key, b.keys[len(b.keys)-1]) > 0
 }
 
-func scanBatch(r Reader, t AnyTable, first []byte) *rowBatch {
+func scanBatch(r Reader, t *Storage, first []byte) *rowBatch {
 	b := &rowBatch{first: bytes.Clone(first), reachesEnd: true}
 	size := 0
 	r.Scan(t, nil, b.first, func(key, value []byte) bool {

@@ -17,7 +17,7 @@ type countedRows struct {
 	reads int
 }
 
-func (c *countedRows) Get(_ fsm.AnyTable, key []byte) ([]byte, bool) {
+func (c *countedRows) Get(_ *fsm.Storage, key []byte) ([]byte, bool) {
 	c.reads++
 	if _, found := slices.BinarySearchFunc(c.keys, key, bytes.Compare); !found {
 		return nil, false
@@ -25,7 +25,7 @@ func (c *countedRows) Get(_ fsm.AnyTable, key []byte) ([]byte, bool) {
 	return key, true
 }
 
-func (c *countedRows) Scan(_ fsm.AnyTable, _, from []byte, fn func(key, value []byte) bool) {
+func (c *countedRows) Scan(_ *fsm.Storage, _, from []byte, fn func(key, value []byte) bool) {
 	c.reads++
 	first, _ := slices.BinarySearchFunc(c.keys, from, bytes.Compare)
 
@@ -68,7 +68,7 @@ func TestReadAhead(t *testing.T) {
 
 		ahead := fsm.ReadAhead(rows)
 		for _, i := range c.order {
-			if value, ok := ahead.Get(toys, keyOf(i)); ok != c.isStored(i) || ok && !bytes.Equal(value, keyOf(i)) {
+			if value, ok := toys.Get(ahead, keyOf(i)); ok != c.isStored(i) || ok && !bytes.Equal(value, keyOf(i)) {
 				t.Fatalf("%s: row %d is %q, %v", name, i, value, ok)
 			}
 		}

@@ -3,8 +3,6 @@ package fsm
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"muster/internal/fault"
 )
 
@@ -28,31 +26,4 @@ func Lower(limit int64, timestamps ...*int64) (changed bool) {
 		}
 	}
 	return changed
-}
-
-type rowOf[T any] interface {
-	*T
-	proto.Message
-}
-
-// UpdateRows calls change for each row of a table, and saves the row if it returns true.
-func UpdateRows[T any, Row rowOf[T]](tx *Tx, t AnyTable, change func(Row) bool) {
-	tx.Scan(t, nil, nil, func(k, v []byte) bool {
-		row := Row(new(T))
-		if Decode(t, v, row); change(row) {
-			tx.Save(t, k, row)
-		}
-		return true
-	})
-}
-
-// AnyRow reports whether a row of a table matches.
-func AnyRow[T any, Row rowOf[T]](r Reader, t AnyTable, match func(Row) bool) (found bool) {
-	r.Scan(t, nil, nil, func(_, v []byte) bool {
-		row := Row(new(T))
-		Decode(t, v, row)
-		found = match(row)
-		return !found
-	})
-	return found
 }

@@ -1,45 +1,16 @@
 package fsm
 
 import (
-	"iter"
 	"strings"
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
 )
 
-// Load decodes the row of t at key into m and reports whether there is one.
-// A row that cannot be decoded is a broken invariant: Load then panics.
-func Load(r Reader, t AnyTable, key []byte, m proto.Message) bool {
-	b, ok := r.Get(t, key)
-	if ok {
-		Decode(t, b, m)
-	}
-	return ok
-}
-
-// Decode unmarshals a raw row value of table t, as found in a Scan callback or a Change, into m. It panics on a corrupt
-// row.
-func Decode(t AnyTable, value []byte, m proto.Message) {
-	must(proto.Unmarshal(value, m), "fsm.decode", t.Name())
-}
-
 // Message is the constraint for a pointer to the protobuf message T.
 type Message[T any] interface {
 	*T
 	proto.Message
-}
-
-// Rows returns the decoded rows of t whose keys begin with prefix, in key order. A key is valid only during its
-// iteration; a row belongs to the caller. It panics on a corrupt row.
-func Rows[T any, P Message[T]](r Reader, t AnyTable, prefix []byte) iter.Seq2[[]byte, P] {
-	return func(yield func([]byte, P) bool) {
-		r.Scan(t, prefix, nil, func(key, value []byte) bool {
-			row := P(new(T))
-			Decode(t, value, row)
-			return yield(key, row)
-		})
-	}
 }
 
 // Field is one field of an encoded row.
@@ -82,9 +53,6 @@ func FindField(t AnyTable, row []byte, number int32) (found Field) {
 	})
 	return found
 }
-
-// Save encodes m as the row of t at key.
-func (tx *Tx) Save(t AnyTable, key []byte, m proto.Message) { tx.Put(t, key, Encode(m)) }
 
 // Encode encodes a row or a result deterministically, so that all nodes produce the same bytes.
 func Encode(m proto.Message) []byte {

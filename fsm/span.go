@@ -8,7 +8,7 @@ import (
 // span is a Range without its types. It is never modified: narrowing returns a copy.
 type span struct {
 	r        Reader
-	table    AnyTable
+	table    *Storage
 	prefix   []byte
 	from     []byte // inclusive; nil: no bound
 	before   []byte // exclusive; nil: no bound
@@ -19,7 +19,7 @@ type span struct {
 // The functions of a span are not inlined, because the compiler would repeat them for the types of every table.
 
 //go:noinline
-func newSpan(r Reader, table AnyTable, leading []string) *span {
+func newSpan(r Reader, table *Storage, leading []string) *span {
 	s := &span{r: r, table: table, limit: -1}
 	if len(leading) > 0 {
 		s.prefix = Prefix(leading...)
@@ -96,7 +96,7 @@ func (s *span) first() (key, row []byte, ok bool) {
 func (s *span) count(tx *Tx) (n int) {
 	for key := range s.each {
 		if tx != nil {
-			tx.Delete(s.table, key)
+			tx.write(s.table, key, nil, false)
 		}
 		n++
 	}

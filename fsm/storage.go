@@ -14,7 +14,7 @@ type Storage struct {
 	name     string
 	prefix   []byte
 	since    log.ClusterVersion
-	index    *Mentions // reverse index from JIDs to this table's rows; nil if there is none
+	index    *reverseIndex // reverse index from JIDs to this table's rows; nil if there is none
 
 	personal  Personal
 	unwatched bool
@@ -59,12 +59,12 @@ func prefixEnd(prefix []byte) []byte {
 // A store that cannot be read is a broken invariant: reading then panics.
 type Reader interface {
 	// Get returns the row of t at key and whether it exists. The caller must not modify the returned bytes.
-	Get(t AnyTable, key []byte) ([]byte, bool)
+	Get(t *Storage, key []byte) ([]byte, bool)
 	// Scan calls fn in key order for the rows of t whose key begins with prefix, until fn returns false. The from
 	// argument, if not nil, is an inclusive lower bound. The slices passed to fn are valid only during that call.
-	Scan(t AnyTable, prefix, from []byte, fn func(key, value []byte) bool)
+	Scan(t *Storage, prefix, from []byte, fn func(key, value []byte) bool)
 	// ScanBack is like Scan, but in descending key order. The before argument, if not nil, is an exclusive upper bound.
-	ScanBack(t AnyTable, prefix, before []byte, fn func(key, value []byte) bool)
+	ScanBack(t *Storage, prefix, before []byte, fn func(key, value []byte) bool)
 	// Index returns the log index of the last entry applied to these rows.
 	Index() uint64
 	// Clock returns the replicated time of these rows.

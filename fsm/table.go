@@ -67,7 +67,7 @@ func (t *Table[K, V]) Name() string { return t.s.name }
 
 // Get returns a row and whether it exists. A missing row is the zero value, or an empty protobuf message, never nil.
 func (t *Table[K, V]) Get(r Reader, key K) (V, bool) {
-	return t.rowOrAbsent(r.Get(t, encode(t.keys, key)))
+	return t.rowOrAbsent(r.Get(t.s, encode(t.keys, key)))
 }
 
 // Value is Get for a caller to whom a missing row is an empty one.
@@ -78,12 +78,14 @@ func (t *Table[K, V]) Value(r Reader, key K) V {
 
 // Has reports whether a row exists, without decoding it.
 func (t *Table[K, V]) Has(r Reader, key K) bool {
-	_, ok := r.Get(t, encode(t.keys, key))
+	_, ok := r.Get(t.s, encode(t.keys, key))
 	return ok
 }
 
 // Put writes a row.
-func (t *Table[K, V]) Put(tx *Tx, key K, row V) { tx.Put(t, encode(t.keys, key), encode(t.rows, row)) }
+func (t *Table[K, V]) Put(tx *Tx, key K, row V) {
+	tx.put(t.s, encode(t.keys, key), encode(t.rows, row), false)
+}
 
 // Add writes an empty row, as in a table of None.
 func (t *Table[K, V]) Add(tx *Tx, key K) { t.Put(tx, key, *new(V)) }
@@ -91,11 +93,11 @@ func (t *Table[K, V]) Add(tx *Tx, key K) { t.Put(tx, key, *new(V)) }
 // Insert is a faster Put for a row that is certain to be new, because its key contains the current log index. Insert
 // does not read the previous row from the store. If the row does exist, the table's digest becomes wrong.
 func (t *Table[K, V]) Insert(tx *Tx, key K, row V) {
-	tx.Insert(t, encode(t.keys, key), encode(t.rows, row))
+	tx.put(t.s, encode(t.keys, key), encode(t.rows, row), true)
 }
 
 // Delete removes a row, if there is one.
-func (t *Table[K, V]) Delete(tx *Tx, key K) { tx.Delete(t, encode(t.keys, key)) }
+func (t *Table[K, V]) Delete(tx *Tx, key K) { tx.write(t.s, encode(t.keys, key), nil, false) }
 
 // PutOrDelete writes a row, or deletes it if keep is false.
 func (t *Table[K, V]) PutOrDelete(tx *Tx, key K, row V, keep bool) {
@@ -107,7 +109,9 @@ func (t *Table[K, V]) PutOrDelete(tx *Tx, key K, row V, keep bool) {
 }
 
 // Move changes the key of a row, if the row exists. It overwrites any row that already has the new key.
-func (t *Table[K, V]) Move(tx *Tx, from, to K) { tx.Move(t, encode(t.keys, from), encode(t.keys, to)) }
+func (t *Table[K, V]) Move(tx *Tx, from, to K) {
+	tx.move(t.s, encode(t.keys, from), encode(t.keys, to))
+}
 
 // EncodeKey returns a key as it is stored, for a cursor or a reference in another row.
 func (t *Table[K, V]) EncodeKey(key K) []byte { return encode(t.keys, key) }

@@ -87,33 +87,20 @@ func CheckRevision(e *log.Entry, actual uint64) error {
 }
 
 // Get implements Reader.
-func (tx *Tx) Get(t AnyTable, key []byte) ([]byte, bool) {
-	value := tx.rows.get(tx.m.store, t.storage(), key)
+func (tx *Tx) Get(t *Storage, key []byte) ([]byte, bool) {
+	value := tx.rows.get(tx.m.store, t, key)
 	return value, value != nil
 }
 
-// Put writes a row. A nil or empty value stores an empty row; it does not delete.
-func (tx *Tx) Put(t AnyTable, key, value []byte) {
+// put writes a row; fresh says that it is certain to be new. A nil value stores an empty row.
+func (tx *Tx) put(t *Storage, key, value []byte, fresh bool) {
 	if value == nil {
 		value = []byte{}
 	}
-	tx.write(t.storage(), key, value, false)
+	tx.write(t, key, value, fresh)
 }
 
-// Insert is a faster Put for a row that is certain to be new, because its key contains the current log index. Insert
-// does not read the previous value from the store. If the row does exist, the table's digest (checksum) becomes wrong.
-func (tx *Tx) Insert(t AnyTable, key, value []byte) {
-	if value == nil {
-		value = []byte{}
-	}
-	tx.write(t.storage(), key, value, true)
-}
-
-// Delete removes a row, if there is one.
-func (tx *Tx) Delete(t AnyTable, key []byte) {
-	tx.write(t.storage(), key, nil, false)
-}
-
+// write deletes the row if value is nil.
 func (tx *Tx) write(t *Storage, key, value []byte, fresh bool) {
 	if t.index != nil {
 		t.index.update(tx, key, value)
@@ -122,8 +109,7 @@ func (tx *Tx) write(t *Storage, key, value []byte, fresh bool) {
 }
 
 // Scan implements Reader. Rows that fn writes while scanning are not seen by the same scan.
-func (tx *Tx) Scan(table AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
-	t := table.storage()
+func (tx *Tx) Scan(t *Storage, prefix, from []byte, fn func(key, value []byte) bool) {
 	lower, upper := bounds(t, prefix, from)
 	tx.merge(t, tx.pending(t, lower, upper), func(visit func(k, v []byte) bool) error {
 		return tx.m.store.Scan(lower, upper, visit)
@@ -131,8 +117,7 @@ func (tx *Tx) Scan(table AnyTable, prefix, from []byte, fn func(key, value []byt
 }
 
 // ScanBack implements Reader. Rows that fn writes while scanning are not seen by the same scan.
-func (tx *Tx) ScanBack(table AnyTable, prefix, before []byte, fn func(key, value []byte) bool) {
-	t := table.storage()
+func (tx *Tx) ScanBack(t *Storage, prefix, before []byte, fn func(key, value []byte) bool) {
 	lower, upper := boundsBack(t, prefix, before)
 	pending := tx.pending(t, lower, upper)
 	slices.Reverse(pending)

@@ -10,18 +10,18 @@ import (
 )
 
 // Get implements Reader on the latest applied state.
-func (m *Machine) Get(t AnyTable, key []byte) ([]byte, bool) {
-	return load(m.store, t.storage().key(key))
+func (m *Machine) Get(t *Storage, key []byte) ([]byte, bool) {
+	return load(m.store, t.key(key))
 }
 
 // Scan implements Reader on the latest applied state. Each call sees a consistent snapshot.
-func (m *Machine) Scan(t AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
-	scan(m.store, t.storage(), prefix, from, fn)
+func (m *Machine) Scan(t *Storage, prefix, from []byte, fn func(key, value []byte) bool) {
+	scan(m.store, t, prefix, from, fn)
 }
 
 // ScanBack implements Reader on the latest applied state. Each call sees a consistent snapshot.
-func (m *Machine) ScanBack(t AnyTable, prefix, before []byte, fn func(key, value []byte) bool) {
-	scanBack(m.store, t.storage(), prefix, before, fn)
+func (m *Machine) ScanBack(t *Storage, prefix, before []byte, fn func(key, value []byte) bool) {
+	scanBack(m.store, t, prefix, before, fn)
 }
 
 // Index implements Reader.
@@ -70,16 +70,16 @@ func (m *Machine) View() (*View, error) {
 }
 
 // Get implements Reader.
-func (v *View) Get(t AnyTable, key []byte) ([]byte, bool) { return load(v.snap, t.storage().key(key)) }
+func (v *View) Get(t *Storage, key []byte) ([]byte, bool) { return load(v.snap, t.key(key)) }
 
 // Scan implements Reader.
-func (v *View) Scan(t AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
-	scan(v.snap, t.storage(), prefix, from, fn)
+func (v *View) Scan(t *Storage, prefix, from []byte, fn func(key, value []byte) bool) {
+	scan(v.snap, t, prefix, from, fn)
 }
 
 // ScanBack implements Reader.
-func (v *View) ScanBack(t AnyTable, prefix, before []byte, fn func(key, value []byte) bool) {
-	scanBack(v.snap, t.storage(), prefix, before, fn)
+func (v *View) ScanBack(t *Storage, prefix, before []byte, fn func(key, value []byte) bool) {
+	scanBack(v.snap, t, prefix, before, fn)
 }
 
 // Index implements Reader.
@@ -158,7 +158,7 @@ func (m *Machine) CountRows() ([]TableRows, error) {
 	counts := make([]TableRows, 0, len(m.tables))
 	for _, t := range m.tables {
 		var sum, stored, rows uint64
-		v.Scan(t.declared, nil, nil, func(key, value []byte) bool {
+		v.Scan(t, nil, nil, func(key, value []byte) bool {
 			if value == nil {
 				value = []byte{} // rowHash treats nil as an absent row, but an empty row must count toward the digest
 			}

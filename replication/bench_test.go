@@ -157,7 +157,7 @@ var benchTable = fsm.NewTable[[]byte, []byte]("bench", fsm.Impersonal)
 func benchModule() fsm.Module {
 	return fsm.Module{Name: "fsm/config", Tables: []fsm.AnyTable{benchTable}, Handlers: map[log.Kind]fsm.Handler{
 		log.SettingSet: func(tx *fsm.Tx, e *log.Entry) error {
-			tx.Put(benchTable, fmt.Appendf(nil, "%016x%s", tx.Index(), e.Body[:8]), e.Body)
+			benchTable.Put(tx, fmt.Appendf(nil, "%016x%s", tx.Index(), e.Body[:8]), e.Body)
 			return nil
 		},
 	}}

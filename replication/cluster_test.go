@@ -396,17 +396,18 @@ func TestBackupAndRestore(t *testing.T) {
 func sameRows(t *testing.T, a, b fsm.Reader, table fsm.AnyTable) {
 	t.Helper()
 	rows := map[string]string{}
-	a.Scan(table, nil, nil, func(k, v []byte) bool { rows[string(k)] = string(v); return true })
+	for k, v := range table.Bytes().All(a) {
+		rows[string(k)] = string(v)
+	}
 	if len(rows) == 0 {
 		t.Error("there are no rows to compare")
 	}
-	b.Scan(table, nil, nil, func(k, v []byte) bool {
+	for k, v := range table.Bytes().All(b) {
 		if rows[string(k)] != string(v) {
 			t.Errorf("row %q differs", k)
 		}
 		delete(rows, string(k))
-		return true
-	})
+	}
 	if len(rows) > 0 {
 		t.Errorf("%d rows are missing", len(rows))
 	}

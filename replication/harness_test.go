@@ -37,9 +37,9 @@ func kvModule() fsm.Module {
 				return errors.New("refused")
 			}
 			key, value, _ := cut(e.Body)
-			n, _ := tx.Get(kv, []byte("count"))
-			tx.Put(kv, []byte("count"), append(n, 'x'))
-			tx.Put(kv, key, value)
+			n, _ := kv.Get(tx, []byte("count"))
+			kv.Put(tx, []byte("count"), append(n, 'x'))
+			kv.Put(tx, key, value)
 			tx.SetResult(value)
 			return nil
 		},
@@ -534,7 +534,7 @@ func (n *node) must(k, v string) uint64 {
 }
 
 func (n *node) get(k string) string {
-	v, _ := n.machine.Get(kv, []byte(k))
+	v, _ := kv.Get(n.machine, []byte(k))
 	return string(v)
 }
 

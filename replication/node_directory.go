@@ -5,7 +5,6 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/cluster/clusterpb"
 	"muster/replication/mesh"
 	"muster/replication/pki"
 )
@@ -66,9 +65,9 @@ func (d *Directory) Member(node uint32) mesh.MemberState {
 	if _, ok := cluster.NodeByID(d.r, node); ok {
 		return mesh.Present
 	}
-	var row clusterpb.InfoRow
+	row, ok := cluster.InfoTable.Get(d.r, fsm.None{})
 	switch {
-	case !fsm.Load(d.r, cluster.InfoTable, nil, &row) || node > row.LastNode:
+	case !ok || node > row.LastNode:
 		return mesh.Unknown
 	case d.Listed(node, ""):
 		return mesh.Present

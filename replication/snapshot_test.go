@@ -35,7 +35,7 @@ func TestLaggingFollowerGetsASnapshot(t *testing.T) {
 		}
 		c.isolate(late.id, false)
 		c.until("catching up", 30*time.Second, func() bool { return late.get("k99") != "" })
-		if v, ok := view.Get(kv, []byte("k99")); ok {
+		if v, ok := kv.Get(view, []byte("k99")); ok {
 			t.Errorf("the old view has %q", v)
 		}
 		view.Close()

@@ -9,8 +9,8 @@ import (
 
 type noRows struct{ fsm.Reader }
 
-func (noRows) Get(fsm.AnyTable, []byte) ([]byte, bool)                   { return nil, false }
-func (noRows) Scan(fsm.AnyTable, []byte, []byte, func(_, _ []byte) bool) {}
+func (noRows) Get(*fsm.Storage, []byte) ([]byte, bool)                   { return nil, false }
+func (noRows) Scan(*fsm.Storage, []byte, []byte, func(_, _ []byte) bool) {}
 
 func FuzzResolve(f *testing.F) {
 	for _, seed := range []string{"", "@", `\`, `X\`, `X\Ann`, "sip:O'Neil@X.test/desk", "a@b@c", "tel:+49 30", "\xff\x00"} {

@@ -13,7 +13,6 @@ import (
 	botstate "muster/feature/identity/bots/state"
 	"muster/feature/messaging/bots"
 	message "muster/feature/messaging/message/state"
-	"muster/fsm"
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/fault"
@@ -57,7 +56,7 @@ func TestWebhookRetries(t *testing.T) {
 		wantStored := func() {
 			t.Helper()
 			time.Sleep(2 * time.Second)
-			if n := len(fsm.Keys(c.AnyReady().Node().MessageState(), message.Messages, nil)); n != len(hosts)*len(secrets) {
+			if n := message.Messages.Range(c.AnyReady().Node().MessageState()).Count(); n != len(hosts)*len(secrets) {
 				t.Fatalf("%d messages are stored", n)
 			}
 		}
@@ -128,7 +127,7 @@ func TestBotMessageToDisabledPeerUser(t *testing.T) {
 			alarms := nodetest.FeatureOf[*bots.Feature](a.AnyReady()).Alarms()
 			return len(alarms) == 1 && alarms[0].Name == "bot-bounced"
 		})
-		if n := len(fsm.Keys(b.AnyReady().Node().MessageState(), message.Messages, nil)); n != 0 {
+		if n := message.Messages.Range(b.AnyReady().Node().MessageState()).Count(); n != 0 {
 			t.Errorf("the peer stores %d messages", n)
 		}
 	})

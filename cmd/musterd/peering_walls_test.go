@@ -14,7 +14,6 @@ import (
 	directory "muster/feature/identity/groups/state"
 	peers "muster/feature/identity/peers/state"
 	"muster/feature/peering/move"
-	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/testutil/slow"
 	"muster/router"
@@ -81,7 +80,7 @@ func TestWallsApplyAcrossTheMesh(t *testing.T) {
 		a.MustDo("wall.delete", walls.WallName{Name: "deal"}, nil)
 		awaitWall("alice", "carol", false, a, b, c)
 		for _, one := range []*nodetest.Cluster{b, c} {
-			one.Until("the members are deleted", trafficWait, func() bool { return len(fsm.Keys(controlOf(one), blocking.PeerWallMembers, nil)) == 0 })
+			one.Until("the members are deleted", trafficWait, func() bool { return blocking.PeerWallMembers.Range(controlOf(one)).Count() == 0 })
 		}
 	})
 }

@@ -64,14 +64,13 @@ var countedRows = []string{"blocking.privacy", "roster.", "pubsub."}
 func rowsOf(c *nodetest.Cluster, m fsm.Module) map[string]string {
 	rows := map[string]string{}
 	for _, table := range m.Tables {
-		controlOf(c).Scan(table, []byte(mover), nil, func(k, v []byte) bool {
+		for k, v := range table.Bytes().Range(controlOf(c)).StartingWith(mover).All() {
 			if slices.ContainsFunc(countedRows, func(p string) bool { return strings.HasPrefix(table.Name(), p) }) {
 				rows[table.Name()] += "row "
 			} else {
 				rows[table.Name()+" "+string(k)] = string(v)
 			}
-			return true
-		})
+		}
 	}
 	return rows
 }

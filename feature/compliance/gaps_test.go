@@ -84,16 +84,16 @@ type counted struct {
 	rows *int
 }
 
-func (c counted) Get(t fsm.AnyTable, key []byte) ([]byte, bool) {
+func (c counted) Get(t *fsm.Storage, key []byte) ([]byte, bool) {
 	*c.rows++
 	return c.Reader.Get(t, key)
 }
 
-func (c counted) Scan(t fsm.AnyTable, prefix, from []byte, fn func(k, v []byte) bool) {
+func (c counted) Scan(t *fsm.Storage, prefix, from []byte, fn func(k, v []byte) bool) {
 	c.Reader.Scan(t, prefix, from, func(k, v []byte) bool { *c.rows++; return fn(k, v) })
 }
 
-func (c counted) ScanBack(t fsm.AnyTable, prefix, before []byte, fn func(k, v []byte) bool) {
+func (c counted) ScanBack(t *fsm.Storage, prefix, before []byte, fn func(k, v []byte) bool) {
 	c.Reader.ScanBack(t, prefix, before, func(k, v []byte) bool { *c.rows++; return fn(k, v) })
 }
 

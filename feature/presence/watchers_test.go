@@ -31,7 +31,7 @@ type rosterScans struct {
 	count int
 }
 
-func (r *rosterScans) Scan(t fsm.AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
+func (r *rosterScans) Scan(t *fsm.Storage, prefix, from []byte, fn func(key, value []byte) bool) {
 	if t.Name() == rosterstate.Rosters.Name() {
 		r.count++
 	}

@@ -105,12 +105,11 @@ func rowsNaming(r *fsmtest.Rig, name string, ends ...fsm.End) map[string]int {
 		if end := t.Personal().Ends; end != "" && !slices.Contains(ends, end) {
 			continue
 		}
-		r.M.Scan(t, nil, nil, func(key, value []byte) bool {
+		for key, value := range t.Bytes().All(r.M) {
 			if bytes.Contains(key, []byte(name)) || bytes.Contains(value, []byte(name)) {
 				rows[t.Name()]++
 			}
-			return true
-		})
+		}
 	}
 	return rows
 }

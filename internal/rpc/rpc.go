@@ -69,7 +69,8 @@ func (f *Flag) DecodeRPC(body []byte) error {
 	return nil
 }
 
-// Encode returns the body of a request or response. It panics if JSON cannot represent the value.
+// Encode returns the body of a request or response. If JSON cannot represent the value, such as a time after the year
+// 9999, the body is the error's text, which the receiver refuses as malformed.
 func Encode[T any](v T) []byte {
 	if value := reflect.ValueOf(v); value.Kind() == reflect.Pointer && value.IsNil() {
 		return nil
@@ -94,7 +95,7 @@ func Encode[T any](v T) []byte {
 func encodeJSON(v any) []byte {
 	body, err := json.Marshal(v)
 	if err != nil {
-		panic(fault.Wrap(err, fault.Internal, "rpc.encode", reflect.TypeOf(v).String()))
+		return []byte(err.Error())
 	}
 	return body
 }

@@ -2,6 +2,7 @@ package rpc
 
 import (
 	"errors"
+	"math"
 	"reflect"
 	"testing"
 
@@ -73,6 +74,7 @@ func TestMalformedBodies(t *testing.T) {
 	expectMalformed[status](t, "")
 	expectMalformed[status](t, `{"load":"3"}`)
 	expectMalformed[*status](t, "{")
+	expectMalformed[float64](t, string(Encode(math.NaN())))
 	expectMalformed[letter](t, "")
 	expectMalformed[*letter](t, "xy")
 }

@@ -25,7 +25,7 @@ func rowModule(table fsm.AnyTable, kinds ...log.Kind) fsm.Module {
 	m := fsm.Module{Name: info.Owner, Tables: []fsm.AnyTable{table}, Handlers: map[log.Kind]fsm.Handler{}}
 	for _, k := range kinds {
 		m.Handlers[k] = func(tx *fsm.Tx, _ *log.Entry) error {
-			tx.Put(table, fmt.Append(nil, tx.Index()), []byte{1})
+			table.Bytes().Put(tx, fmt.Append(nil, tx.Index()), []byte{1})
 			return nil
 		}
 	}

@@ -10,7 +10,6 @@ import (
 
 	"muster/fsm"
 	"muster/fsm/cluster"
-	"muster/fsm/cluster/clusterpb"
 	"muster/internal/fault"
 	"muster/log"
 	"muster/replication"
@@ -182,8 +181,8 @@ func advance(dir string, open OpenMachine, index uint64) error {
 
 // bootstrap creates the new cluster's identity and the entries that transfer the old state to the new cluster.
 func bootstrap(machine *fsm.Machine, m *sealedManifest, oldKey pki.Secret, opts RestoreOptions) (*replication.Bootstrap, error) {
-	var info clusterpb.InfoRow
-	if !fsm.Load(machine, cluster.InfoTable, nil, &info) {
+	info, ok := cluster.InfoTable.Get(machine, fsm.None{})
+	if !ok {
 		return nil, fault.New(fault.BadRequest, "backup.restore", opts.Input.Path, "the backup holds no cluster configuration and cannot be restored; use another backup")
 	}
 	name := opts.Name
@@ -212,21 +211,19 @@ func bootstrap(machine *fsm.Machine, m *sealedManifest, oldKey pki.Secret, opts 
 // salts would reveal which users do not exist.
 func reseal(r fsm.Reader, oldKey pki.Secret, id *pki.Identity) (out []*log.Entry, err error) {
 	now := time.Now()
-	r.Scan(cluster.SecretTable, nil, nil, func(k, v []byte) bool {
-		name := string(k)
+	for name, v := range cluster.SecretTable.All(r) {
 		if name == pki.SecretCAKey {
-			return true
+			continue
 		}
 		value := append([]byte(nil), v...)
 		if plain, oerr := pki.Open(oldKey, value, name); oerr == nil {
 			if value, err = pki.Seal(id.ClusterKey, plain, name); err != nil {
-				return false
+				return out, err
 			}
 		}
 		e := cluster.SecretEntry(name, value)
 		e.Node, e.Time, e.Actor, e.Surface = id.NodeID, now, "system", "restore"
 		out = append(out, e)
-		return true
-	})
-	return out, err
+	}
+	return out, nil
 }

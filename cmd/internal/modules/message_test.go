@@ -137,8 +137,7 @@ func checkMessages(rt *rapid.T, r *fsmtest.Rig) {
 			}
 		}
 	}
-	count := 0
-	r.M.Scan(message.Messages, nil, nil, func(_, _ []byte) bool { count++; return true })
+	count := message.Messages.Range(r.M).Count()
 	if count != len(held) {
 		rt.Fatalf("%d messages, of which somebody has %d", count, len(held))
 	}

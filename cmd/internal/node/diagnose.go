@@ -55,13 +55,12 @@ func (n *Node) serveDiagnosis(ctx context.Context, _ uint32, q diagnosisQuery) (
 func (n *Node) secrets() [][]byte {
 	all := [][]byte{n.identity.ClusterKey}
 	v := vault{n}
-	n.machine.Scan(cluster.SecretTable, nil, nil, func(k, sealed []byte) bool {
+	for name, sealed := range cluster.SecretTable.All(n.machine) {
 		all = append(all, slices.Clone(sealed))
-		if secret, err := v.Open(string(k)); err == nil {
+		if secret, err := v.Open(name); err == nil {
 			all = append(all, []byte(secret))
 		}
-		return true
-	})
+	}
 
 	webhook, _, _ := config.Effective(n.machine, "notify.webhook", 0)
 	if u, err := url.Parse(webhook); err == nil && net.ParseIP(u.Hostname()) == nil { // some services put the token into the host name

@@ -3,7 +3,6 @@ package node
 import (
 	"strconv"
 
-	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/process/metric"
@@ -50,7 +49,7 @@ func samplesOf(g *replication.Group) []metric.Sample {
 func (n *Node) clusterSamples() []metric.Sample {
 	out := []metric.Sample{
 		metric.Gauge("muster_users", "Users in the cluster.", float64(user.Count(n.machine))),
-		metric.Gauge("muster_users_deleted", "Deleted users who can be restored.", float64(len(fsm.Keys(n.machine, user.DeletedTable, nil)))),
+		metric.Gauge("muster_users_deleted", "Deleted users who can be restored.", float64(user.DeletedTable.Range(n.machine).Count())),
 		metric.Gauge("muster_cache_limit_bytes", "Memory limit of the database and presence caches (cache.size).", float64(n.cacheBytes.Load())),
 		metric.Gauge("muster_presence_rows", "Available sessions in the cluster, as seen by this node.", float64(n.hot.Count())),
 		metric.Gauge("muster_presence_resident_bytes", "Presence stanzas kept in memory.", float64(n.hot.ResidentBytes())),

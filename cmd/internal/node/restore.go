@@ -46,12 +46,11 @@ var readOperations = sync.OnceValue(func() map[string]bool {
 
 // nodeSettings returns the names of the settings that are overridden for a node.
 func nodeSettings(r fsm.Reader, node uint32) (names []string) {
-	r.Scan(config.SettingTable, nil, nil, func(k, _ []byte) bool {
-		if key := fsm.SplitKey(k); key[1] == strconv.FormatUint(uint64(node), 10) {
-			names = append(names, config.CurrentName(key[0]))
+	for key := range config.SettingTable.Keys(r) {
+		if key.Node == strconv.FormatUint(uint64(node), 10) {
+			names = append(names, config.CurrentName(key.Name))
 		}
-		return true
-	})
+	}
 	return names
 }
 

@@ -707,7 +707,9 @@ func (l *lab) rows() map[string]map[string]string {
 		for _, m := range mods {
 			for _, table := range m.Tables {
 				all[table.Name()] = map[string]string{}
-				r.Scan(table, nil, nil, func(k, v []byte) bool { all[table.Name()][string(k)] = string(v); return true })
+				for k, v := range table.Bytes().All(r) {
+					all[table.Name()][string(k)] = string(v)
+				}
 			}
 		}
 	}

@@ -173,12 +173,11 @@ func TestVariablesLeaveTheSecretsAtTheRaise(t *testing.T) {
 		if got := cluster.RecoveryID(m.machine); got != "second" {
 			t.Errorf("the recovery ID is %q", got)
 		}
-		m.machine.Scan(cluster.SecretTable, nil, nil, func(name, _ []byte) bool {
-			if string(name) != pki.SecretCAKey && string(name) != pki.SecretFakeSalt {
+		for name := range cluster.SecretTable.Keys(m.machine) {
+			if name != pki.SecretCAKey && name != pki.SecretFakeSalt {
 				t.Errorf("%s is among the secrets", name)
 			}
-			return true
-		})
+		}
 	})
 }
 

@@ -2,7 +2,6 @@ package scenarios_test
 
 import (
 	"bytes"
-	"encoding/binary"
 	"fmt"
 	"strings"
 	"testing"
@@ -93,10 +92,8 @@ func (r *reuseRig) write(to, id, inner string) string {
 }
 
 func (r *reuseRig) newest() (m message.Message) {
-	r.messages.ScanBack(message.Messages, nil, nil, func(k, _ []byte) bool {
-		m, _ = message.ByNumber(r.messages, binary.BigEndian.Uint64(k))
-		return false
-	})
+	number, _, _ := message.Messages.Range(r.messages).Backward().First()
+	m, _ = message.ByNumber(r.messages, number)
 	return m
 }
 

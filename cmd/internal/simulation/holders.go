@@ -49,15 +49,14 @@ func (w *world) checkRights(report reporter, c *cluster, control fsm.Reader) {
 			if slices.ContainsFunc(pastJIDTables, func(prefix string) bool { return strings.HasPrefix(t.Name(), prefix) }) {
 				continue
 			}
-			control.Scan(t, nil, nil, func(k, v []byte) bool {
+			for k, v := range t.Bytes().All(control) {
 				w.count("rows scanned")
 				for _, match := range modelJID.FindAllSubmatch(slices.Concat(k, []byte{0}, v), -1) {
 					if name := string(match[1]); w.holder(name) == nil && !revocable(control, name) && !onlyAddress(control, t, k, v, userJID(name)) {
 						report("leak.row", "%s has a row of %s for the free JID %s: %q", c.name, t.Name(), userJID(name), k)
 					}
 				}
-				return true
-			})
+			}
 		}
 	}
 }

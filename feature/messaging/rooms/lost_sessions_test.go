@@ -16,12 +16,12 @@ type rowCounter struct {
 	rows int
 }
 
-func (c *rowCounter) Get(table fsm.AnyTable, key []byte) ([]byte, bool) {
+func (c *rowCounter) Get(table *fsm.Storage, key []byte) ([]byte, bool) {
 	c.rows++
 	return c.Reader.Get(table, key)
 }
 
-func (c *rowCounter) Scan(table fsm.AnyTable, prefix, from []byte, fn func(key, value []byte) bool) {
+func (c *rowCounter) Scan(table *fsm.Storage, prefix, from []byte, fn func(key, value []byte) bool) {
 	c.Reader.Scan(table, prefix, from, func(key, value []byte) bool {
 		c.rows++
 		return fn(key, value)

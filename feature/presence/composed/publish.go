@@ -169,11 +169,6 @@ func hashOfSet(prefix string, set []string) string {
 // ask has a user's home make a change.
 func (f *Feature) ask(ctx context.Context, u jid.JID, c change) error {
 	c.Input.State, c.Input.OutOfOffice = rank(c.Input.Kind, c.Input.State), c.Input.state() == OutOfOffice
-	for _, t := range []time.Time{c.Until, c.Input.Since, c.Input.Ends} {
-		if _, err := t.MarshalJSON(); err != nil { // JSON lacks the years after 9999, so the call would panic
-			return fault.Wrap(err, fault.Internal, "presence.publish", u.String())
-		}
-	}
 	_, err := f.router.Call(ctx, u, askPublish, c)
 	return err
 }

@@ -38,7 +38,7 @@ func Module() fsm.Module {
 		Name:        "feature/clients/private/state",
 		Tables:      []fsm.AnyTable{Elements, countTable},
 		Handlers:    map[log.Kind]fsm.Handler{log.PrivateSet: fsm.Handle(set)},
-		UserDeleted: DeleteUser,
+		UserDeleted: fsm.DeleteRows(Elements, countTable),
 		UserRenamed: fsm.MoveRows(Elements, countTable),
 	}
 }
@@ -62,13 +62,6 @@ func DecodeChange(c fsm.Change) (u jid.JID, local, ns string, xml []byte, ok boo
 	key := Elements.KeyOf(c)
 	xml, _ = Elements.After(c)
 	return jid.MustParse(key.User), key.Local, key.Namespace, xml, true
-}
-
-// DeleteUser forgets a user's elements; it is for user.Module.
-func DeleteUser(tx *fsm.Tx, name string) error {
-	Elements.DeleteAll(tx, name)
-	countTable.Delete(tx, name)
-	return nil
 }
 
 func set(tx *fsm.Tx, body *privatepb.Set) error {

@@ -21,7 +21,7 @@ var (
 )
 
 func rig(tb testing.TB) *fsmtest.Rig {
-	r := fsmtest.New(tb, cluster.Module(), config.Module(), user.Module(state.DeleteUser), state.Module())
+	r := fsmtest.New(tb, cluster.Module(), config.Module(), user.Module(state.Module().UserDeleted), state.Module())
 	r.Must(config.AddDomainEntry("example.com"), user.CreateEntry(user.User{Name: alice.String()}))
 	return r
 }

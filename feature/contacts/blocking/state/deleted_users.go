@@ -10,8 +10,8 @@ const keptBlockers = "blockers" // user who blocks the bare JID → that JID
 
 // retainUser sets a deleted user's lists aside. Other users' lists keep the JID, apart from moveAllowances.
 func retainUser(tx *fsm.Tx, name, alias string) error {
-	for _, stored := range blockers.Rows(tx, name) {
-		if key := Lists.DecodeKey(stored); key.JID == name {
+	for _, key := range blockers.Rows(tx, name) {
+		if key.JID == name {
 			user.Keep(tx, alias, keptBlockers, key.User, []byte(name))
 		}
 	}

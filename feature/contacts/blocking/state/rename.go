@@ -7,12 +7,12 @@ import (
 	"muster/fsm/user"
 )
 
-var blockers = fsm.NewMentions("blocking.mentions", user.SinceRename, Lists, func(key, _ []byte) []string {
-	return []string{Lists.DecodeKey(key).JID}
+var blockers = fsm.NewMentions("blocking.mentions", user.SinceRename, Lists, func(key ListKey, _ string) []string {
+	return []string{key.JID}
 })
 
-var listers = fsm.NewMentions("blocking.privacy-mentions", 5, PrivacyTable, func(_, value []byte) (jids []string) {
-	for _, l := range PrivacyTable.Decode(value).Lists {
+var listers = fsm.NewMentions("blocking.privacy-mentions", 5, PrivacyTable, func(_ string, row *blockingpb.PrivacyRow) (jids []string) {
+	for _, l := range row.Lists {
 		for _, i := range l.Items {
 			if i.Type == ByJID {
 				jids = append(jids, i.Value)
@@ -24,8 +24,7 @@ var listers = fsm.NewMentions("blocking.privacy-mentions", 5, PrivacyTable, func
 
 // renameUser moves the user's lists and wall group memberships, and keeps the user in the lists of others.
 func renameUser(tx *fsm.Tx, from, to string) error {
-	for _, stored := range blockers.Rows(tx, from) {
-		key := Lists.DecodeKey(stored)
+	for _, key := range blockers.Rows(tx, from) {
 		next := ListKey{key.User, user.RenameJID(key.JID, from, to)}
 		if Lists.Has(tx, next) {
 			countTable.Put(tx, key.User, &blockingpb.CountRow{Count: count(tx, key.User) - 1})
@@ -71,8 +70,7 @@ func moveAllowances(tx *fsm.Tx, from, to string) error {
 
 // editLists changes all privacy lists of the users who list a JID.
 func editLists(tx *fsm.Tx, listed string, edit func(*PrivacyList)) {
-	for _, key := range listers.Rows(tx, listed) {
-		name := PrivacyTable.DecodeKey(key)
+	for _, name := range listers.Rows(tx, listed) {
 		p := DecodePrivacy(PrivacyTable.Get(tx, name))
 		for n := range p.Lists {
 			edit(&p.Lists[n])

@@ -134,7 +134,7 @@ func departUser(tx *fsm.Tx, name string) error {
 func renameContact(tx *fsm.Tx, oldName, newName string, contacts []string) error {
 	holders := slices.Concat(contacts, holdersOf(tx, oldName))
 	for _, key := range unsubscribed.Rows(tx, oldName) {
-		holders = append(holders, Rosters.DecodeKey(key).User)
+		holders = append(holders, key.User)
 	}
 	for _, holder := range holders {
 		if err := replaceContact(tx, mustParse(holder), mustParse(oldName), mustParse(newName)); err != nil {
@@ -172,7 +172,7 @@ func deleteContact(tx *fsm.Tx, name string, contacts []string) error {
 		return nil
 	}
 	for _, key := range unsubscribed.Rows(tx, name) { // requests that were in transit, and pre-approvals
-		holder := mustParse(Rosters.DecodeKey(key).User)
+		holder := mustParse(key.User)
 		if item, ok := Own(tx, holder, deleted); ok && item.State() != (State{}) {
 			openBook(tx, holder).drop(item)
 		}

@@ -12,11 +12,11 @@ import (
 )
 
 // unsubscribed indexes the items without a subscription. Any other item has a counterpart in the contact's own roster.
-var unsubscribed = fsm.NewMentions("roster.mentions", user.SinceRename, Rosters, func(key, value []byte) []string {
+var unsubscribed = fsm.NewMentions("roster.mentions", user.SinceRename, storedItems, func(key itemKey, value []byte) []string {
 	if subOf(value) != None {
 		return nil
 	}
-	return []string{Rosters.DecodeKey(key).Contact}
+	return []string{key.Contact}
 })
 
 // subField is the number of the field sub in rosterpb.ItemRow.
@@ -39,7 +39,7 @@ func renameUser(tx *fsm.Tx, oldName, newName string) error {
 	moveShelved(tx, oldName, newName)
 	var holders []jid.JID
 	for _, key := range unsubscribed.Rows(tx, oldName) {
-		holders = append(holders, mustParse(Rosters.DecodeKey(key).User))
+		holders = append(holders, mustParse(key.User))
 	}
 	for _, i := range items {
 		holders = append(holders, i.Contact)

@@ -26,7 +26,7 @@ func Module() fsm.Module {
 		Name:        "feature/contacts/vcard/state",
 		Tables:      []fsm.AnyTable{Cards},
 		Handlers:    map[log.Kind]fsm.Handler{log.VCardSet: fsm.Handle(set)},
-		UserDeleted: DeleteUser,
+		UserDeleted: fsm.DeleteRows(Cards),
 		UserRenamed: fsm.MoveRows(Cards),
 	}
 }
@@ -47,12 +47,6 @@ func DecodeChange(c fsm.Change) (u jid.JID, xml []byte, ok bool) {
 	}
 	xml, _ = Cards.After(c)
 	return jid.MustParse(Cards.KeyOf(c)), xml, true
-}
-
-// DeleteUser forgets a user's vCard; it is for user.Module.
-func DeleteUser(tx *fsm.Tx, name string) error {
-	Cards.Delete(tx, name)
-	return nil
 }
 
 func set(tx *fsm.Tx, body *vcardpb.Set) error {

@@ -25,7 +25,7 @@ func Module() fsm.Module {
 		Name:         "feature/identity/details/state",
 		Tables:       []fsm.AnyTable{Table},
 		Handlers:     map[log.Kind]fsm.Handler{log.UserDetails: fsm.Handle(set)},
-		UserDeleted:  deleteUser,
+		UserDeleted:  fsm.DeleteRows(Table),
 		UserRenamed:  fsm.MoveRows(Table),
 		UserRetained: user.KeepRow(Table),
 		UserRestored: restoreUser,
@@ -113,10 +113,5 @@ func set(tx *fsm.Tx, body *detailspb.Set) error {
 			Table.Put(tx, c.User, c.Row)
 		}
 	}
-	return nil
-}
-
-func deleteUser(tx *fsm.Tx, name string) error {
-	Table.Delete(tx, name)
 	return nil
 }

@@ -3,12 +3,12 @@ package state
 import (
 	"slices"
 
+	"muster/feature/messaging/archive/state/archivepb"
 	"muster/fsm"
 	"muster/fsm/user"
 )
 
-var mentions = fsm.NewMentions("archive.mentions", user.SinceRename, Table, func(_, value []byte) []string {
-	row := Table.Decode(value)
+var mentions = fsm.NewMentions("archive.mentions", user.SinceRename, Table, func(_ string, row *archivepb.Prefs) []string {
 	return slices.Concat(row.Always, row.Never)
 })
 
@@ -22,8 +22,7 @@ func moveOwn(tx *fsm.Tx, from, to string) error {
 // renameUser moves the user's preferences and updates the lists of others.
 func renameUser(tx *fsm.Tx, from, to string) error {
 	holderRenamed(tx, from, to)
-	for _, stored := range mentions.Rows(tx, from) {
-		key := Table.DecodeKey(stored)
+	for _, key := range mentions.Rows(tx, from) {
 		row := Table.Value(tx, key)
 		for _, list := range []*[]string{&row.Always, &row.Never} {
 			for i, j := range *list {

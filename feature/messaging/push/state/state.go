@@ -34,7 +34,7 @@ func Module() fsm.Module {
 		Name:        "feature/messaging/push/state",
 		Tables:      []fsm.AnyTable{Services},
 		Handlers:    map[log.Kind]fsm.Handler{log.PushSet: fsm.Handle(set)},
-		UserDeleted: forget,
+		UserDeleted: fsm.DeleteRows(Services),
 		UserRevoked: revoked,
 	}
 }
@@ -105,11 +105,6 @@ func set(tx *fsm.Tx, body *pushpb.Set) error {
 		oldest := slices.MinFunc(all, func(a, b Service) int { return cmp.Compare(a.index, b.index) })
 		Services.Delete(tx, oldest.key(body.User))
 	}
-	return nil
-}
-
-func forget(tx *fsm.Tx, name string) error {
-	Services.DeleteAll(tx, name)
 	return nil
 }
 

@@ -3,12 +3,13 @@ package state
 import (
 	"slices"
 
+	"muster/feature/messaging/rooms/state/roomspb"
 	"muster/fsm"
 	"muster/fsm/user"
 )
 
-var hatWearers = fsm.NewMentions("rooms.mentions", user.SinceRename, Rooms, func(_, value []byte) (jids []string) {
-	for _, h := range Rooms.Decode(value).Config.GetHats() {
+var hatWearers = fsm.NewMentions("rooms.mentions", user.SinceRename, Rooms, func(_ string, row *roomspb.RoomRow) (jids []string) {
+	for _, h := range row.Config.GetHats() {
 		jids = append(jids, h.Jid)
 	}
 	return jids
@@ -18,10 +19,7 @@ var hatWearers = fsm.NewMentions("rooms.mentions", user.SinceRename, Rooms, func
 func renameUser(tx *fsm.Tx, from, to string) error {
 	groupChats.move(tx, from, to)
 	inviters.move(tx, from, to)
-	rooms := roomsOf(tx, from)
-	for _, key := range hatWearers.Rows(tx, from) {
-		rooms = append(rooms, string(key))
-	}
+	rooms := append(roomsOf(tx, from), hatWearers.Rows(tx, from)...)
 	slices.Sort(rooms)
 	for _, room := range slices.Compact(rooms) {
 		row, ok := Rooms.Get(tx, room)
@@ -56,10 +54,10 @@ func deletePeerUser(tx *fsm.Tx, name string) error {
 }
 
 func deleteHats(tx *fsm.Tx, wearer string, selected func(*Hat) bool) {
-	for _, key := range hatWearers.Rows(tx, wearer) {
-		row := Rooms.Value(tx, string(key))
+	for _, room := range hatWearers.Rows(tx, wearer) {
+		row := Rooms.Value(tx, room)
 		row.Config.Hats = slices.DeleteFunc(row.Config.Hats, func(h *Hat) bool { return h.Jid == wearer && selected(h) })
 		row.Revision = tx.Index()
-		Rooms.Put(tx, string(key), row)
+		Rooms.Put(tx, room, row)
 	}
 }

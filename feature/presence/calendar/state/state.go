@@ -32,7 +32,7 @@ func Module() fsm.Module {
 		Name:        "feature/presence/calendar/state",
 		Tables:      []fsm.AnyTable{Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.CalendarUser: fsm.Handle(set)},
-		UserDeleted: forget,
+		UserDeleted: fsm.DeleteRows(Table),
 		UserRenamed: fsm.MoveRows(Table),
 	}
 }
@@ -65,10 +65,5 @@ func set(tx *fsm.Tx, body *calendarpb.SetPerson) error {
 		return nil
 	}
 	Table.Put(tx, body.User, &calendarpb.SetPerson{Off: body.Off, Mailbox: body.Mailbox})
-	return nil
-}
-
-func forget(tx *fsm.Tx, name string) error {
-	Table.Delete(tx, name)
 	return nil
 }

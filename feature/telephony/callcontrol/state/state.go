@@ -30,7 +30,7 @@ func Module() fsm.Module {
 		Name:        "feature/telephony/callcontrol/state",
 		Tables:      []fsm.AnyTable{Forwarding, DoNotDisturb},
 		Handlers:    map[log.Kind]fsm.Handler{log.CallForwarding: fsm.Handle(setForwarding), log.CallDoNotDisturb: fsm.Handle(setDoNotDisturb)},
-		UserDeleted: deleteUser,
+		UserDeleted: fsm.DeleteRows(Forwarding, DoNotDisturb),
 		UserRenamed: fsm.MoveRows(Forwarding, DoNotDisturb),
 	}
 }
@@ -80,11 +80,5 @@ func set(tx *fsm.Tx, t *fsm.Table[lineKey, string], name, line, value string) er
 	default:
 		t.Put(tx, lineKey{name, line}, value)
 	}
-	return nil
-}
-
-func deleteUser(tx *fsm.Tx, name string) error {
-	Forwarding.DeleteAll(tx, name)
-	DoNotDisturb.DeleteAll(tx, name)
 	return nil
 }
