@@ -14,11 +14,25 @@ import (
 type Condition struct {
 	Table AnyTable
 	Key   []byte
-	Tag   string // expected hash of the row, from TagOf; empty if the row must not exist
+	Tag   string // expected hash of the row, empty if the row must not exist
 }
 
-// TagOf returns a hash of a row's content, or "" if the row does not exist.
-func TagOf(r Reader, t AnyTable, key []byte) string {
+// Absent returns the condition that a row does not exist.
+func (t *Table[K, V]) Absent(key K) Condition {
+	return Condition{Table: t.s.declared, Key: t.EncodeKey(key)}
+}
+
+// Unchanged returns the condition that a row stays as it is in r, or absent.
+func (t *Table[K, V]) Unchanged(r Reader, key K) Condition { return t.Absent(key).Current(r) }
+
+// Current returns the condition that the same row stays as it is in r, or absent.
+func (c Condition) Current(r Reader) Condition {
+	c.Tag = tagOf(r, c.Table, c.Key)
+	return c
+}
+
+// tagOf returns a hash of a row's content, or "" if the row does not exist.
+func tagOf(r Reader, t AnyTable, key []byte) string {
 	row, ok := r.Get(t.storage(), key)
 	if !ok {
 		return ""
@@ -76,7 +90,7 @@ func changeIf(tx *Tx, e *log.Entry) error {
 	if i < 0 {
 		return fault.New(fault.BadRequest, "change.if", body.Table, "there is no such table")
 	}
-	if TagOf(tx, tx.m.tables[i].declared, body.Key) != body.Tag {
+	if tagOf(tx, tx.m.tables[i].declared, body.Key) != body.Tag {
 		return fault.New(fault.Stale, "change.if", string(body.Key), "somebody else changed this meanwhile: read it again")
 	}
 	changes, err := log.Decode(body.Changes)

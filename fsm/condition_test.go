@@ -18,8 +18,7 @@ func TestConditions(t *testing.T) {
 	r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: log.NewestVersion, Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}))
 	const name = "test.conditions"
 	read := func() fsm.Condition {
-		c := fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(name, 0)}
-		c.Tag = fsm.TagOf(r.M, c.Table, c.Key)
+		c := config.SettingTable.Unchanged(r.M, config.SettingKey(name, 0))
 		return c
 	}
 	change := func(c fsm.Condition, entries ...*log.Entry) *log.Entry {
@@ -50,7 +49,7 @@ func TestWrappedDomain(t *testing.T) {
 	for _, version := range []log.ClusterVersion{fsm.ConfigurationSince - 1, fsm.ConfigurationSince} {
 		r := fsmtest.New(t, cluster.Module(), config.Module(), fsm.Conditions())
 		r.Must(cluster.InitEntry(cluster.Init{ID: "c", Version: version, Node: cluster.Member{Name: "n", ClusterAddr: "n:1", NewestVersion: log.NewestVersion}}))
-		e, err := fsm.If(fsm.Condition{Table: config.DomainTable, Key: []byte("a.test")}, config.AddDomainEntry("a.test"))
+		e, err := fsm.If(config.DomainTable.Absent("a.test"), config.AddDomainEntry("a.test"))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,6 @@ import (
 type scripted func(reg *Registry)
 
 // Name implements Feature.
-func (scripted) Name() string { return "scripted" }
 
 // Setup implements Feature.
 func (s scripted) Setup(reg *Registry) error { s(reg); return nil }

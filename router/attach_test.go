@@ -20,7 +20,6 @@ type bindings struct {
 }
 
 // Name implements Feature.
-func (*bindings) Name() string { return "bindings" }
 
 // Setup implements Feature.
 func (b *bindings) Setup(reg *Registry) error {

@@ -1,7 +1,6 @@
 package router
 
 import (
-	"bytes"
 	"slices"
 	"sync"
 	"time"
@@ -25,12 +24,13 @@ func (r *Router) applyTopologyChanges(changes []fsm.Change) {
 			domains = true
 		case user.RemoteTable:
 			domains = true
-			if j, err := jid.Parse(string(c.Key)); err == nil {
+			if j, err := jid.Parse(user.RemoteTable.KeyOf(c)); err == nil {
 				r.homes.Invalidate(j)
 				users = append(users, j)
 			}
 		case cluster.InfoTable, config.SettingTable:
-			domains = domains || bytes.Equal(c.Key, config.SettingKey(user.Intradomain.Name(), 0))
+			intradomain := c.Table == config.SettingTable && config.SettingTable.KeyOf(c) == config.SettingKey(user.Intradomain.Name(), 0)
+			domains = domains || intradomain
 			nodes = nodes || cluster.CrossGroup(r.state) != r.homes.Placement().CrossGroup()
 		case cluster.AssignmentTable:
 			if user, _, _, ok := cluster.DecodeAssignment(c); ok {

@@ -23,8 +23,6 @@ const (
 
 // Feature is a server feature that plugs into the router. Each has its own package.
 type Feature interface {
-	// Name returns the feature's name, as the logs show it.
-	Name() string
 	// Setup registers the feature's handlers. It runs once, before the router starts.
 	Setup(reg *Registry) error
 }

@@ -21,7 +21,6 @@ type fakeRecorder struct {
 	claims *atomic.Uint64
 }
 
-func (s fakeRecorder) Name() string            { return "shelf" }
 func (s fakeRecorder) Setup(g *Registry) error { g.Parts.Recorder = s; return nil }
 func (s fakeRecorder) Record(Recorded)         {}
 

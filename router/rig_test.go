@@ -386,7 +386,6 @@ func (g *rig) befriend(watched, watcher string) {
 type watching struct{ rig *rig }
 
 // Name implements Feature.
-func (w *watching) Name() string { return "watching" }
 
 // Setup implements Feature.
 func (w *watching) Setup(reg *Registry) error {

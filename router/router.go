@@ -15,6 +15,7 @@ package router
 
 import (
 	"context"
+	"fmt"
 	"log/slog"
 	"maps"
 	"net"
@@ -185,7 +186,7 @@ func New(o Options) (*Router, error) {
 	r.executor = r.newExecutor(o.Features)
 	for _, f := range o.Features {
 		if err := f.Setup(r.reg); err != nil {
-			return nil, fault.Wrap(err, fault.CodeOf(err), "router.setup", f.Name())
+			return nil, fault.Wrap(err, fault.CodeOf(err), "router.setup", fmt.Sprintf("%T", f))
 		}
 	}
 	r.reg.Parts.supply(r.sessions)

@@ -27,7 +27,6 @@ type countingService struct {
 type countKey struct{}
 
 // Name implements Feature.
-func (*countingService) Name() string { return "counting" }
 
 // Setup implements Feature.
 func (f *countingService) Setup(reg *Registry) error {

@@ -59,7 +59,7 @@ func (o *outsider) set(name, value string) {
 
 func (o *outsider) features() []router.Feature {
 	all := features()
-	f := all[slices.IndexFunc(all, func(f router.Feature) bool { return f.Name() == "federation" })].(*federation.Feature)
+	f := all[slices.IndexFunc(all, func(f router.Feature) bool { _, ok := f.(*federation.Feature); return ok })].(*federation.Feature)
 	take := func(p *stanza.Packet) bool {
 		o.mu.Lock()
 		defer o.mu.Unlock()

@@ -31,16 +31,16 @@ func userRow(r *nethttp.Request, _ fsm.Reader) fsm.Condition {
 	if j, err := jid.Parse(name); err == nil {
 		name = j.Bare().String()
 	}
-	return fsm.Condition{Table: user.Table, Key: []byte(name)}
+	return user.Table.Absent(name)
 }
 
 func groupRow(r *nethttp.Request, _ fsm.Reader) fsm.Condition {
-	return fsm.Condition{Table: cluster.GroupTable, Key: []byte(r.PathValue("name"))}
+	return cluster.GroupTable.Absent(r.PathValue("name"))
 }
 
 func settingRow(r *nethttp.Request, s fsm.Reader) fsm.Condition {
 	n, _ := cluster.NodeByName(s, r.URL.Query().Get("node")) // none: the cluster's value
-	return fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(r.PathValue("name"), n.ID)}
+	return config.SettingTable.Absent(config.SettingKey(r.PathValue("name"), n.ID))
 }
 
 // unset is the tag of what has no row: a setting with its default.
@@ -77,8 +77,7 @@ func conditional(pattern string, r *nethttp.Request, s fsm.Reader) (*nethttp.Req
 		}
 		return r, "", nil
 	}
-	c := row(r, s)
-	c.Tag = fsm.TagOf(s, c.Table, c.Key)
+	c := row(r, s).Current(s)
 	tag := etag(c)
 	switch {
 	case method == nethttp.MethodGet, want == "" && none != "*":

@@ -68,9 +68,6 @@ func (f *Feature) UseFiles(files Files) { f.files = files }
 // Recorder returns what the features through which messages pass record them with.
 func (f *Feature) Recorder() *capture.Recorder { return &f.recorder }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "compliance" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 

@@ -98,10 +98,7 @@ type Feature struct {
 	errands    chan struct{} // one for each that is under way
 }
 
-var (
-	_ router.Feature   = (*Feature)(nil)
-	_ monitor.Reporter = (*Feature)(nil)
-)
+var _ monitor.Reporter = (*Feature)(nil)
 
 // New returns the feature and registers its transports.
 func New(queue *remote.Feature) *Feature {
@@ -119,9 +116,6 @@ func New(queue *remote.Feature) *Feature {
 	queue.Observe(func(c *router.Ctx, p *stanza.Packet) bool { f.contactShown(c, p); return false })
 	return f
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "federation" }
 
 // Federate takes how other servers are reached.
 func (f *Feature) Federate(ways router.S2SEdge) { f.ways = ways }

@@ -83,7 +83,7 @@ func (f *Feature) replaceCA(ctx context.Context) error {
 	if err := f.awaitDeparture(ctx, removed); err != nil {
 		return err
 	}
-	unchanged := fsm.Condition{Table: cluster.SecretTable, Key: []byte(secretCA), Tag: fsm.TagOf(r, cluster.SecretTable, []byte(secretCA))}
+	unchanged := cluster.SecretTable.Unchanged(r, secretCA)
 	old, err := f.currentCA()
 	if err != nil {
 		return err

@@ -106,10 +106,7 @@ type view struct {
 	components map[string][]string // peer IDs by component domain
 }
 
-var (
-	_ router.Feature  = (*Feature)(nil)
-	_ router.Stateful = (*Feature)(nil)
-)
+var _ router.Stateful = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature {
@@ -120,9 +117,6 @@ func New() *Feature {
 	methodPinCA.Handle(f, f.servePinCA)
 	return f
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "peering" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -54,16 +54,11 @@ type Feature struct {
 	approvals approvals
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(complete ...Completer) *Feature {
 	return &Feature{complete: complete, approvals: approvals{open: map[subscription]*approval{}},
 		concealed: concealments{began: time.Now(), all: map[jid.JID]map[string]*concealment{}}}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "presence" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -125,12 +125,8 @@ func removeDomain(tx *fsm.Tx, e *log.Entry, inUse []InUse) error {
 	return nil
 }
 
-// SettingKey returns the stored key of a setting's value in SettingTable. Node 0 selects the cluster-wide value.
-func SettingKey(name string, node uint32) []byte {
-	return SettingTable.EncodeKey(settingKey(name, node))
-}
-
-func settingKey(name string, node uint32) SettingID {
+// SettingKey returns the key of a setting's value in SettingTable. Node 0 selects the cluster-wide value.
+func SettingKey(name string, node uint32) SettingID {
 	return SettingID{storedName(name), strconv.FormatUint(uint64(node), 10)}
 }
 
@@ -146,7 +142,7 @@ func setSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
 		return err
 	}
 	record(tx, e, body, &body.Value)
-	SettingTable.Put(tx, settingKey(body.Name, body.Node), body.Value)
+	SettingTable.Put(tx, SettingKey(body.Name, body.Node), body.Value)
 	return nil
 }
 
@@ -159,7 +155,7 @@ func resetSetting(tx *fsm.Tx, e *log.Entry, body *configpb.Setting) error {
 		return err
 	}
 	record(tx, e, body, nil)
-	SettingTable.Delete(tx, settingKey(body.Name, body.Node))
+	SettingTable.Delete(tx, SettingKey(body.Name, body.Node))
 	return nil
 }
 

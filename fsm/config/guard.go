@@ -29,7 +29,7 @@ func (s *StringSetting) Force(tx *fsm.Tx, e *log.Entry, value string) error {
 		return err
 	}
 	record(tx, e, &configpb.Setting{Name: name}, &value)
-	SettingTable.Put(tx, settingKey(s.d.Name, 0), value)
+	SettingTable.Put(tx, SettingKey(s.d.Name, 0), value)
 	return nil
 }
 

@@ -50,7 +50,7 @@ func record(tx *fsm.Tx, e *log.Entry, s *configpb.Setting, after *string) {
 		return
 	}
 	row := &configpb.Change{Name: s.Name, Node: s.Node, After: after, Actor: fsm.Text(e.Actor), Surface: fsm.Text(e.Surface), Time: e.Time.UnixNano()}
-	old, had := SettingTable.Get(tx, settingKey(s.Name, s.Node))
+	old, had := SettingTable.Get(tx, SettingKey(s.Name, s.Node))
 	if had == (after != nil) && (!had || old == *after) {
 		return
 	}

@@ -31,7 +31,7 @@ func implied(r fsm.Reader, name string) (string, bool) {
 		}
 
 		migrated := originTable.Has(r, fsm.None{})
-		cause, set := SettingTable.Get(r, settingKey(i.cause, 0))
+		cause, set := SettingTable.Get(r, SettingKey(i.cause, 0))
 		return i.value, !migrated && set && registry[i.cause] != nil && cause != registry[i.cause].Default
 	}
 	return "", false
@@ -44,9 +44,9 @@ func storeImplied(tx *fsm.Tx, to log.ClusterVersion) {
 	}
 
 	for _, i := range implications {
-		set := SettingTable.Has(tx, settingKey(i.name, 0))
+		set := SettingTable.Has(tx, SettingKey(i.name, 0))
 		if value, ok := implied(tx, i.name); ok && !set {
-			SettingTable.Put(tx, settingKey(i.name, 0), value)
+			SettingTable.Put(tx, SettingKey(i.name, 0), value)
 		}
 	}
 	RecordOrigin(tx, to)

@@ -46,7 +46,7 @@ func publicURL(r fsm.Reader, name string) (string, bool) {
 			continue
 		}
 
-		stored := SettingTable.Value(r, settingKey("cluster.public_name", 0))
+		stored := SettingTable.Value(r, SettingKey("cluster.public_name", 0))
 		host := strings.TrimSuffix(strings.ToLower(stored), ":443")
 		return u.scheme + host + u.path, host != ""
 	}

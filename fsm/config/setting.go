@@ -125,11 +125,11 @@ func Effective(r fsm.Reader, name string, node uint32) (value, source string, ok
 		return "", "", false
 	}
 	if node != 0 && d.Scope == Node {
-		if value, ok := SettingTable.Get(r, settingKey(name, node)); ok {
+		if value, ok := SettingTable.Get(r, SettingKey(name, node)); ok {
 			return value, "node", true
 		}
 	}
-	if value, ok := SettingTable.Get(r, settingKey(name, 0)); ok {
+	if value, ok := SettingTable.Get(r, SettingKey(name, 0)); ok {
 		return visible(name, value), "cluster", true
 	}
 	if value, ok := implied(r, name); ok {

@@ -15,13 +15,13 @@ const (
 // HideGroupsEntry returns the entry that must follow a raise to log.Departments in the same record. That raise is
 // applied with the handlers of release 2.0, which hide nothing. The entry changes no value that is already stored.
 func HideGroupsEntry() (*log.Entry, error) {
-	unset := fsm.Condition{Table: SettingTable, Key: SettingKey(VisibleGroups, 0)}
+	unset := SettingTable.Absent(SettingKey(VisibleGroups, 0))
 	return fsm.If(unset, SetEntry(VisibleGroups, UndecidedGroups, 0))
 }
 
 // hideGroups does the same in a raise or a restore that passes log.Departments. A new cluster has no earlier version.
 func hideGroups(tx *fsm.Tx, from, to log.ClusterVersion) {
 	if from != 0 && from < log.Departments && to >= log.DiscreetRaise {
-		SettingTable.Put(tx, settingKey(VisibleGroups, 0), UndecidedGroups)
+		SettingTable.Put(tx, SettingKey(VisibleGroups, 0), UndecidedGroups)
 	}
 }

@@ -20,8 +20,11 @@ func TestTablesDeclarePersonalData(t *testing.T) {
 			if !ok || f.Test {
 				return true
 			}
-			name, _, _ := strings.Cut(types.ExprString(call.Fun), "[")
-			if name != "fsm.NewTable" && (name != "NewTable" || f.Dir != "fsm") {
+			generic, ok := call.Fun.(*ast.IndexListExpr)
+			if !ok {
+				return true
+			}
+			if name := types.ExprString(generic.X); name != "fsm.NewTable" && (name != "NewTable" || f.Dir != "fsm") {
 				return true
 			}
 			found++

@@ -134,7 +134,7 @@ func script() []goldentest.Step {
 
 // conditional is a change of a setting that has its default.
 func conditional() *log.Entry {
-	e, err := fsm.If(fsm.Condition{Table: config.SettingTable, Key: config.SettingKey("ha.fallback_rate", 0)}, config.SetEntry("ha.fallback_rate", "600", 0))
+	e, err := fsm.If(config.SettingTable.Absent(config.SettingKey("ha.fallback_rate", 0)), config.SetEntry("ha.fallback_rate", "600", 0))
 	if err != nil {
 		panic(err)
 	}

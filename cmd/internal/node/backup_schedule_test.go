@@ -124,8 +124,6 @@ func TestNextWriterFindsTheStoredBase(t *testing.T) {
 // hostFinder is a feature that gets the same host as the backups.
 type hostFinder struct{ host backups.Host }
 
-func (*hostFinder) Name() string { return "host-finder" }
-
 func (f *hostFinder) Setup(reg *router.Registry) error {
 	f.host = router.Part[backups.Host](reg.Env())
 	return nil

@@ -10,7 +10,6 @@ import (
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/feature/operations/acme"
-	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -41,7 +40,7 @@ func (s acmeStore) CertificateNames() (all, required []string) {
 // InstalledCertificate implements acme.Store.
 func (s acmeStore) InstalledCertificate() (c acme.Installed, err error) {
 	name := operate.GivenName("")
-	c.Tag = fsm.TagOf(s.n.machine, cluster.SecretTable, []byte(name))
+	c.Tag = cluster.SecretTable.Unchanged(s.n.machine, name).Tag
 	text, err := vault(s).Open(name)
 	if text == "" {
 		return c, err
@@ -60,7 +59,8 @@ func (s acmeStore) InstalledCertificate() (c acme.Installed, err error) {
 // InstallCertificate implements acme.Store.
 func (s acmeStore) InstallCertificate(ctx context.Context, chainAndKey []byte, replaces acme.Installed) error {
 	ctx = operation.As(ctx, operation.Caller{Name: acmeActor})
-	unchanged := fsm.Condition{Table: cluster.SecretTable, Key: []byte(operate.GivenName("")), Tag: replaces.Tag}
+	unchanged := cluster.SecretTable.Absent(operate.GivenName(""))
+	unchanged.Tag = replaces.Tag
 	certificate := adminapi.NewCertificate{File: "ACME certificate", Certificate: chainAndKey}
 	checked, err := s.n.Operator().CheckCertificate(ctx, certificate)
 	if err != nil {

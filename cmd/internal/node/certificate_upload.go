@@ -107,7 +107,7 @@ func (n *Node) certificateGiven() {
 }
 
 func givesCertificate(c fsm.Change) bool {
-	return c.Table == cluster.SecretTable && strings.HasPrefix(string(c.Key), operate.GivenName(""))
+	return c.Table == cluster.SecretTable && strings.HasPrefix(cluster.SecretTable.KeyOf(c), operate.GivenName(""))
 }
 
 // keepCertificate takes each certificate that is given, or taken away, as soon as this node hears of it.

@@ -12,7 +12,6 @@ import (
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
 	"muster/edges/http/console"
-	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -34,7 +33,7 @@ func TestAtomicSave(t *testing.T) {
 		err := x.Atomically(admin, func(ctx context.Context) error {
 			operate.Stage(ctx, []*log.Entry{cluster.SecretEntry("ldap.bind", []byte("sealed"))})
 			for _, name := range []string{"ldap.base", "ldap.bind_dn"} {
-				unset := http.WithCondition(ctx, fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(name, 0)})
+				unset := http.WithCondition(ctx, config.SettingTable.Absent(config.SettingKey(name, 0)))
 				if _, err := adminapi.OpSettingsSet.Do(unset, x, adminapi.SetSetting{Name: name, Body: adminapi.SettingChange{Value: "dc=mine"}}); err != nil {
 					return err
 				}

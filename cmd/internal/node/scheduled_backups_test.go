@@ -22,7 +22,7 @@ func TestKeptBackups(t *testing.T) { nodetest.Run(t, testKeptBackups) }
 func testKeptBackups(t *testing.T) {
 	c, _ := nodetest.NewCluster(t)
 	features := modules.Features("7.7")
-	f := features[slices.IndexFunc(features, func(f router.Feature) bool { return f.Name() == "backups" })].(*backups.Feature)
+	f := features[slices.IndexFunc(features, func(f router.Feature) bool { _, ok := f.(*backups.Feature); return ok })].(*backups.Feature)
 	n := nodetest.Start(t, Open, Options{Config: c, Logger: nodetest.Logger(), Release: "7.7", Features: features})
 	defer nodetest.Stop(t, n)
 	nodetest.AwaitReady(t, n)

@@ -16,7 +16,7 @@ var sealedVariables = []string{operate.RaiseTimeVariable, "notify.mail.tested", 
 // an earlier backup. A log handler cannot, because it has no key.
 func (n *Node) unsealVariables(ctx context.Context) error {
 	for _, name := range sealedVariables {
-		unchanged := fsm.Condition{Table: cluster.SecretTable, Key: []byte(name), Tag: fsm.TagOf(n.machine, cluster.SecretTable, []byte(name))}
+		unchanged := cluster.SecretTable.Unchanged(n.machine, name)
 		if unchanged.Tag == "" {
 			continue
 		}

@@ -476,7 +476,7 @@ func TestCalendarInterval(t *testing.T) {
 		c.change(func() { c.limits, c.latency = freebusy.Limits{Batch: 1, Concurrent: 64}, 2*time.Second })
 		w.must(config.SetEntry("calendar.interval", "20s", 0))
 		w.meetTogether(250)
-		f := w.features[slices.IndexFunc(w.features, func(f router.Feature) bool { return f.Name() == "calendar" })].(*calendar.Feature)
+		f := featureOf[*calendar.Feature](w.node)
 		expect := func(when string, behind bool) {
 			t.Helper()
 			s, alarms := w.calendarStatus(), f.Alarms()

@@ -98,8 +98,7 @@ func withPartner(t *testing.T, play func(w *world, p *partner)) {
 }
 
 func federationOf(n *node) *federation.Feature {
-	i := slices.IndexFunc(n.features, func(f router.Feature) bool { return f.Name() == "federation" })
-	return n.features[i].(*federation.Feature)
+	return featureOf[*federation.Feature](n)
 }
 
 func (w *world) fromPartner(xml string) {

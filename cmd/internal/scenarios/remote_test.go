@@ -20,8 +20,7 @@ import (
 )
 
 func queueOf(n *node) *remote.Feature {
-	i := slices.IndexFunc(n.features, func(f router.Feature) bool { return f.Name() == "remote" })
-	return n.features[i].(*remote.Feature)
+	return featureOf[*remote.Feature](n)
 }
 
 // withPeer runs a test in a cluster whose test transport reaches remy@example.com, a remote user of its own domain.

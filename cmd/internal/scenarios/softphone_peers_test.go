@@ -209,7 +209,7 @@ func (w *softphoneWorld) alarms() (text string) {
 	for id, n := range w.nodes {
 		text += fmt.Sprint(w.office.services[id].(monitor.Reporter).Alarms())
 		for _, f := range n.features {
-			if f.Name() == "softphone" {
+			if fmt.Sprintf("%T", f) == "*softphone.Feature" {
 				text += fmt.Sprint(f.(monitor.Reporter).Alarms())
 			}
 		}

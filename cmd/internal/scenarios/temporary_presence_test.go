@@ -13,7 +13,6 @@ import (
 	"muster/fsm/user"
 	"muster/internal/jid"
 	"muster/internal/model/pwsapi"
-	"muster/router"
 	"muster/router/stanza"
 )
 
@@ -181,7 +180,7 @@ func TestSubscriptionsEndWithWatchedAccount(t *testing.T) {
 		w.must(pwsstate.LoginEntry(app, hash, false))
 		w.must(pwsstate.LoginEntry(session, app.Id, false))
 		w.must(pwsstate.EndpointEntry(&pwsstate.EndpointChange{Session: app, Url: "https://crm.invalid", Seconds: 3600}))
-		f := w.features[slices.IndexFunc(w.features, func(f router.Feature) bool { return f.Name() == "pws" })].(*pws.Feature)
+		f := featureOf[*pws.Feature](w.node)
 		subscribe := func(id uint32, want string, add ...string) {
 			t.Helper()
 			w.must(pwsstate.SubscriptionEntry(&pwsstate.SubscriptionChange{Session: session, Id: id, Endpoint: 1, Seconds: 3600, Add: add}))

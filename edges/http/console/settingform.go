@@ -15,7 +15,6 @@ import (
 
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
-	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/internal/fault"
@@ -203,8 +202,7 @@ func (q *request) refusal(edits []settingView) error {
 func (q *request) saveSetting(ctx context.Context, v settingView, node string) error {
 	state := q.c.o.State
 	n, _ := cluster.NodeByName(state, node) // none: the cluster's value
-	c := fsm.Condition{Table: config.SettingTable, Key: config.SettingKey(v.Name, n.ID)}
-	c.Tag = fsm.TagOf(state, c.Table, c.Key)
+	c := config.SettingTable.Unchanged(state, config.SettingKey(v.Name, n.ID))
 	conflict := fault.New(fault.Stale, "settings.set", v.Name, q.texts.say("settings.conflict", v.Title))
 	if now, _, _ := config.Effective(state, v.Name, n.ID); now != v.Value {
 		return conflict

@@ -31,13 +31,8 @@ const (
 // Feature keeps the forms of bookmarks the same.
 type Feature struct{}
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "bookmarks" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -54,13 +54,8 @@ type Feature struct {
 	host   Host // nil without a node
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "devices" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

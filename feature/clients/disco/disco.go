@@ -33,8 +33,6 @@ type Feature struct {
 	r       *router.Router
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature; trees answer for the domain's nodes.
 func New(trees ...Tree) *Feature { return &Feature{trees: trees} }
 
@@ -54,9 +52,6 @@ func (f *Feature) treesOf(c *router.Ctx, scope router.Scope) []Tree {
 	}
 	return f.trees
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "disco" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

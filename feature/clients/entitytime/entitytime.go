@@ -13,13 +13,8 @@ import (
 // Feature is the XEP-0202 responder.
 type Feature struct{}
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "entitytime" }
 
 // Setup implements router.Feature.
 func (*Feature) Setup(reg *router.Registry) error {

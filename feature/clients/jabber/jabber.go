@@ -58,9 +58,6 @@ func New(search Search) *Feature {
 	return f
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "jabber" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 

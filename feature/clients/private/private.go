@@ -30,13 +30,8 @@ type Shared interface {
 // Feature serves private storage.
 type Feature struct{ shared []Shared }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(shared ...Shared) *Feature { return &Feature{shared} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "private" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -11,13 +11,8 @@ import (
 // Feature is the XEP-0092 responder.
 type Feature struct{ version string }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature; version is the release's number.
 func New(version string) *Feature { return &Feature{version: version} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "version" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

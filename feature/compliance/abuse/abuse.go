@@ -24,13 +24,8 @@ type Feature struct {
 	r *router.Router
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "abuse" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

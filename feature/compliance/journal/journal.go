@@ -52,7 +52,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
@@ -62,9 +61,6 @@ var (
 func New(describe func(fsm.Reader, *compliance.Record) any, files Files) *Feature {
 	return &Feature{describe: describe, files: files}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "journal" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -53,7 +53,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
@@ -64,9 +63,6 @@ var (
 func New(restoreWindow func(fsm.Reader) time.Duration) *Feature {
 	return &Feature{restoreWindow: restoreWindow, schema: newestSchema}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "postgres" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -93,9 +93,6 @@ type Feature struct {
 // New returns the feature.
 func New(components Components) *Feature { return &Feature{components: components} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "policy" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()

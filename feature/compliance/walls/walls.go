@@ -39,9 +39,6 @@ type Feature struct {
 // New returns the feature.
 func New(mesh *peering.Feature) *Feature { return &Feature{mesh: mesh} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "walls" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()

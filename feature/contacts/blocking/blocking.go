@@ -29,13 +29,8 @@ type Feature struct {
 	walled  atomic.Int64 // stanzas that walls stopped
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "blocking" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -31,9 +31,6 @@ type Feature struct {
 // New returns the feature.
 func New(groups *visible.Groups) *Feature { return &Feature{visible: groups} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "following" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 

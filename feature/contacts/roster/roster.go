@@ -41,13 +41,8 @@ type Feature struct {
 	groupRevision uint64 // the last one of the log record that the change feed is reporting; used only by its goroutine
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "roster" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -59,15 +59,10 @@ type Feature struct {
 	ldapLookups chan struct{} // semaphore
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature {
 	return &Feature{limiter: ratelimit.New[jid.JID](burstTime, 0), ldapLookups: make(chan struct{}, maxLDAPLookups)}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "search" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -36,15 +36,10 @@ type Feature struct {
 	directory Directory
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(pictures Pictures) *Feature {
 	return &Feature{pictures: pictures}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "vcard" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

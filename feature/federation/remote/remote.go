@@ -57,8 +57,6 @@ type Feature struct {
 	}
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature. copied returns the number up to which the move of a user to a peer cluster has copied the
 // user's offline messages; 0 if the user has not moved.
 func New(copied func(r fsm.Reader, name string) uint64, keeps ...Keep) *Feature {
@@ -82,9 +80,6 @@ func (f *Feature) OnBounce(fn func(p *stanza.Packet, reason string)) *Feature {
 
 // OnSent has fn called for each queued stanza that was passed to its transport. Stanzas that fn routes follow it.
 func (f *Feature) OnSent(fn func(p *stanza.Packet)) { f.onSent = fn }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "remote" }
 
 // RPCs to nodes. The previous release knows them by these names.
 const (

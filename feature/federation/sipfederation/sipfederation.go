@@ -89,8 +89,6 @@ type Feature struct {
 	onUse func(u, contact jid.JID)
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature and registers its transport.
 func New(queue *remote.Feature, addresses Addresses) *Feature {
 	f := &Feature{queue: queue, addresses: addresses}
@@ -103,9 +101,6 @@ func New(queue *remote.Feature, addresses Addresses) *Feature {
 	}})
 	return f
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "sipfederation" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -71,16 +71,10 @@ type pair struct {
 	last  atomic.Int64   // when a byte came, in Unix nanoseconds
 }
 
-var (
-	_ router.Feature = (*Feature)(nil)
-	_ metric.Source  = (*Feature)(nil)
-)
+var _ metric.Source = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature { return &Feature{waiting: map[string][]*half{}} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "bytestreams" }
 
 // question takes a stream's name. The node that has the stream responds with "joined".
 const question rpc.Node[string, string] = "bytestreams.activate"

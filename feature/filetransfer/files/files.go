@@ -119,8 +119,6 @@ type Feature struct {
 	outside  outsideState
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature {
 	return &Feature{poked: jobs.NewSignal(), wakeSpread: jobs.NewSignal(), wakeCensus: jobs.NewSignal(), scrubber: scrubber{wake: jobs.NewSignal()},
@@ -128,9 +126,6 @@ func New() *Feature {
 		coming: map[string]int64{}, by: map[string]int64{}, parts: map[string]*part{}, rests: map[string]*rest{},
 		bucket: bucketState{failed: make(chan struct{}, 1), poked: jobs.NewSignal()}, outside: outsideState{poked: jobs.NewSignal()}}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "files" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

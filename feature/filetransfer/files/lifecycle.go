@@ -47,10 +47,13 @@ func (f *Feature) End() {
 	f.write(lastWrite)
 }
 
+// jobService ties the jobs that tend the disk to Keep.
+const jobService = "files"
+
 // Keep holds this node's disk in line with the rows until ctx ends.
 func (f *Feature) Keep(ctx context.Context) {
 	go f.watchBucket(ctx)
-	f.r.Jobs().RunService(ctx, f.Name())
+	f.r.Jobs().RunService(ctx, jobService)
 }
 
 // scheduleExpiry declares the job that deletes expired and refused files, and old entries of the file log.
@@ -86,7 +89,7 @@ func (f *Feature) scheduleReplicas(reg *router.Registry) {
 			return false, nil
 		}})
 	reg.Schedule(router.Job{Name: "files/replicate", Every: tendEvery, Paced: true, Wake: f.wakeSpread, Step: f.spread, OwnAlarm: true})
-	reg.Schedule(router.Job{Name: "files-repair", Where: jobs.EveryNode, Service: f.Name(), Every: lookEvery, MaxRetry: lookEvery, Paced: true,
+	reg.Schedule(router.Job{Name: "files-repair", Where: jobs.EveryNode, Service: jobService, Every: lookEvery, MaxRetry: lookEvery, Paced: true,
 		Wake: f.poked, Step: f.reconcile, OwnAlarm: true})
-	reg.Schedule(router.Job{Name: "files-scrub", Where: jobs.EveryNode, Service: f.Name(), Every: tendEvery, Paced: true, Wake: f.scrubber.wake, Step: f.scrub})
+	reg.Schedule(router.Job{Name: "files-scrub", Where: jobs.EveryNode, Service: jobService, Every: tendEvery, Paced: true, Wake: f.scrubber.wake, Step: f.scrub})
 }

@@ -18,15 +18,10 @@ type Feature struct {
 	checkNewJID func(u user.User, to string) error
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature. checkNewJID may refuse the JID to which an account is renamed or restored.
 func New(hasData HasData, checkNewJID func(u user.User, to string) error) *Feature {
 	return &Feature{hasData: hasData, checkNewJID: checkNewJID}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "account" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -42,9 +42,6 @@ func New(peers Peers) *Feature {
 	return f
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "aliases" }
-
 // tables have bare JIDs as keys.
 var tables = []fsm.AnyTable{user.Table, cucm.UserTable, scheme.UserIDTable}
 

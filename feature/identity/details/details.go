@@ -24,9 +24,6 @@ type Feature struct{ r *router.Router }
 // New returns the feature.
 func New() *Feature { return &Feature{} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "details" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 

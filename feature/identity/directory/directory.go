@@ -77,7 +77,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature   = (*Feature)(nil)
 	_ monitor.Reporter = (*Feature)(nil)
 	_ metric.Source    = (*Feature)(nil)
 )
@@ -94,9 +93,6 @@ func New(mesh peers.Mesh, userGroups *groups.Feature, dependents Dependents) *Fe
 		preparing: preparation{turn: make(chan struct{}, 1)}, confirmed: confirmations{slots: make(chan struct{}, maxConfirming)},
 		registering: make(chan struct{}, maxRegistering)}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "directory" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

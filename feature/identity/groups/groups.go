@@ -35,9 +35,6 @@ func New(walls, rooms, duties References) *Feature {
 	return &Feature{walls: walls, rooms: rooms, duties: duties}
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "groups" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 

@@ -33,13 +33,8 @@ type Feature struct {
 	hash hasher
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{hash: newHasher()} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "register" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

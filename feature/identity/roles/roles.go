@@ -25,16 +25,11 @@ type Feature struct {
 	key    func(label string) []byte
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
 
 // UseLDAP makes an API token depend on its owner's LDAP entry. Call it before Setup.
 func (f *Feature) UseLDAP(ldap auth.LDAPStatus) { f.ldap = ldap }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "roles" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -55,16 +55,12 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature   = (*Feature)(nil)
 	_ monitor.Reporter = (*Feature)(nil)
 	_ metric.Source    = (*Feature)(nil)
 )
 
 // New returns the feature.
 func New() *Feature { return &Feature{wake: jobs.NewSignal()} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "scheme" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -50,7 +50,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ auth.Bearers       = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 	_ operation.Grantor  = (*Feature)(nil)
@@ -62,9 +61,6 @@ var (
 func New(ownRole func(user string) operation.Role, ldap auth.LDAPStatus) *Feature {
 	return &Feature{ownRole: ownRole, ldap: ldap}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "sso" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -56,9 +56,6 @@ func New(muc *rooms.Feature, history *archive.Feature, recorder *capture.Recorde
 	return &Feature{rooms: muc, archive: history, recorder: recorder, acknowledging: make(chan struct{}, maxAcknowledging)}
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "acknowledgements" }
-
 // MessageState implements router.MessageStateful.
 func (*Feature) MessageState() fsm.Module { return acks.Module() }
 

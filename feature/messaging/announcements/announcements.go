@@ -34,9 +34,6 @@ func New() *Feature {
 	return f
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "announcements" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 

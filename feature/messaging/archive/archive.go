@@ -44,13 +44,8 @@ type Feature struct {
 	external External // nil: none
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "archive" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

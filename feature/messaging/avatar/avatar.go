@@ -37,13 +37,8 @@ type Feature struct {
 	onChange []func(user jid.JID)
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "avatar" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -56,9 +56,6 @@ func New(messages *message.Feature, rooms *rooms.Feature, ldap auth.LDAPStatus) 
 		losses:    losses{counted: map[string]*loss{}, due: map[string]*loss{}}}
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "bots" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module(roomstate.Ownership) }
 

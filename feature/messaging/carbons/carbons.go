@@ -18,16 +18,10 @@ import (
 // Feature is the XEP-0280 server.
 type Feature struct{}
 
-var (
-	_ router.Feature = (*Feature)(nil)
-	_ router.Copier  = (*Feature)(nil)
-)
+var _ router.Copier = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "carbons" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

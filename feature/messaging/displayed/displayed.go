@@ -19,13 +19,8 @@ const node = stanza.NSDisplayed
 // Feature publishes marks that come with messages.
 type Feature struct{}
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "displayed" }
 
 // Setup implements router.Feature.
 func (*Feature) Setup(reg *router.Registry) error {

@@ -42,9 +42,6 @@ func New(muc *rooms.Feature, talks *conversations.Feature, messages *message.Fea
 	return &Feature{rooms: muc, conversations: talks, messages: messages}
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "duties" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 

@@ -28,13 +28,8 @@ const (
 // Feature serves conversation lists.
 type Feature struct{ rooms *rooms.Feature }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(muc *rooms.Feature) *Feature { return &Feature{muc} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "inbox" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

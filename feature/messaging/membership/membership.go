@@ -75,15 +75,10 @@ type Feature struct {
 	wake, wakePeers jobs.Signal
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(rooms Rooms, legacy Legacy, mesh peers.Mesh, routes Routes) *Feature {
 	return &Feature{rooms: rooms, legacy: legacy, mesh: mesh, routes: routes, wake: jobs.NewSignal(), wakePeers: jobs.NewSignal()}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "membership" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -47,10 +47,7 @@ type Feature struct {
 	retention *Retention // nil without a Host
 }
 
-var (
-	_ router.Feature      = (*Feature)(nil)
-	_ router.MessageStore = (*Feature)(nil)
-)
+var _ router.MessageStore = (*Feature)(nil)
 
 // New returns the feature; archive nil: every account keeps everything.
 func New(archive Archiving) *Feature {
@@ -62,9 +59,6 @@ func New(archive Archiving) *Feature {
 
 // UseRecorder has messages recorded for compliance. Call it before Setup.
 func (f *Feature) UseRecorder(r *capture.Recorder) { f.records = r }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "message" }
 
 // MessageState implements router.MessageStateful.
 func (*Feature) MessageState() fsm.Module { return state.Module() }

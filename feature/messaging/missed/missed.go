@@ -91,7 +91,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature   = (*Feature)(nil)
 	_ monitor.Reporter = (*Feature)(nil)
 	_ metric.Source    = (*Feature)(nil)
 )
@@ -100,9 +99,6 @@ var (
 func New(server MailServer, conversations *inbox.Feature, rule *interruption.Feature, store choices.Store, clients Capabilities) *Feature {
 	return &Feature{server: server, inbox: conversations, rule: rule, choices: store, clients: clients}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "missed-email" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -26,13 +26,8 @@ var maxRecipients = config.Int("multicast.max_recipients", 20, 0, most, config.C
 // Feature distributes messages and presence.
 type Feature struct{ r *router.Router }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "multicast" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

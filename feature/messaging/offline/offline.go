@@ -32,13 +32,8 @@ const (
 // Feature serves what waits.
 type Feature struct{}
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "offline" }
 
 // Setup implements router.Feature.
 func (*Feature) Setup(reg *router.Registry) error {

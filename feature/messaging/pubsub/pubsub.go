@@ -44,13 +44,8 @@ type Feature struct {
 	count      serviceCounters
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature; views are made of other nodes.
 func New(views ...View) *Feature { return &Feature{views: views} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "pubsub" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

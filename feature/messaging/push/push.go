@@ -79,16 +79,11 @@ type Feature struct {
 	forwarding                 atomic.Int64
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(browsers *web.Sender, rule *interruption.Feature, conversations *inbox.Feature) *Feature {
 	return &Feature{browsers: browsers, rule: rule, inbox: conversations, pauses: pauses{users: map[jid.JID]*owed{}},
 		gateways: gateways{all: map[string]*gateway{}}}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "push" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

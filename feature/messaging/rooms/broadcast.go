@@ -1,7 +1,6 @@
 package rooms
 
 import (
-	"bytes"
 	"time"
 
 	"muster/fsm"
@@ -156,7 +155,7 @@ func (f *Feature) watchThreshold(reg *router.Registry) {
 	resize := func() { f.eachOpen(func(c *router.Ctx, r *room) { r.resize(c, 0) }) }
 	reg.OnReload(resize)
 	reg.Watch(config.SettingTable, func(ch fsm.Change) {
-		if bytes.Equal(ch.Key, config.SettingKey(broadcastThreshold.Name(), 0)) {
+		if config.SettingTable.KeyOf(ch) == config.SettingKey(broadcastThreshold.Name(), 0) {
 			resize()
 		}
 	})

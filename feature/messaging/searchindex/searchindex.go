@@ -40,9 +40,6 @@ type Feature struct {
 // New returns the feature.
 func New() *Feature { return &Feature{shape: gramindex.DefaultShape, backlog: backlog} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "searchindex" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	env := reg.Env()

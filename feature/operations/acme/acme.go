@@ -44,7 +44,7 @@ type Installed struct {
 	Leaf   *x509.Certificate
 	At     time.Time // of the installation
 	ByACME bool
-	Tag    string // fsm.TagOf its row
+	Tag    string // fsm.Condition.Tag of its row
 }
 
 // serverCertificate provides the certificate that this node serves.
@@ -61,7 +61,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ health.Checker     = (*Feature)(nil)
@@ -70,9 +69,6 @@ var (
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "acme" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -44,8 +44,7 @@ type attempt struct {
 
 // load returns the record, and the condition that it is unchanged.
 func (f *Feature) load() (r record, unchanged fsm.Condition, err error) {
-	unchanged = fsm.Condition{Table: cluster.SecretTable, Key: []byte(secretRecord)}
-	unchanged.Tag = fsm.TagOf(f.router.State(), unchanged.Table, unchanged.Key)
+	unchanged = cluster.SecretTable.Unchanged(f.router.State(), secretRecord)
 	text, err := f.secrets.Open(secretRecord)
 	if err == nil && text != "" {
 		err = json.Unmarshal([]byte(text), &r)

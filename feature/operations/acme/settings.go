@@ -139,7 +139,7 @@ func (s settings) request() string {
 
 // inputs identifies everything that an administrator may change to fix a failure.
 func (s settings) inputs(state fsm.Reader) string {
-	all := []any{s, fsm.TagOf(state, cluster.SecretTable, []byte(secretEAB))}
+	all := []any{s, cluster.SecretTable.Unchanged(state, secretEAB).Tag}
 	for _, n := range cluster.Nodes(state) {
 		all = append(all, setListen.Get(state, n.ID))
 	}

@@ -47,13 +47,8 @@ type Feature struct {
 	expires time.Time
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "activity" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -21,13 +21,8 @@ import (
 // Feature is the audit log's reader.
 type Feature struct{ router *router.Router }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "audit" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -127,7 +127,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 )
@@ -137,9 +136,6 @@ func New() *Feature {
 	return &Feature{checks: map[string]checked{}, damaged: map[string]backupstore.Damage{},
 		wakeSchedule: jobs.NewSignal(), wakeVerify: jobs.NewSignal(), wakeInspect: jobs.NewSignal(), registering: make(chan struct{}, 1)}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "backups" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -66,13 +66,8 @@ type Feature struct {
 	sources Sources
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(s Sources) *Feature { return &Feature{sources: s} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "checklist" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

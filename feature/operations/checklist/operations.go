@@ -56,7 +56,7 @@ func (f *Feature) restore(ctx context.Context, in *checklistapi.Choice) (*checkl
 func (f *Feature) store(ctx context.Context, item string, dismiss bool) error {
 	state, key := f.r.State(), config.SettingKey(setDismissed.Name(), 0)
 	for attempt := 1; ; attempt++ {
-		unchanged := fsm.Condition{Table: config.SettingTable, Key: key, Tag: fsm.TagOf(state, config.SettingTable, key)}
+		unchanged := config.SettingTable.Unchanged(state, key)
 		names := slices.DeleteFunc(dismissed(state), func(name string) bool { return name == item })
 		if dismiss {
 			names = append(names, item)

@@ -29,16 +29,10 @@ var (
 // Feature reports on the replicated time.
 type Feature struct{ r *router.Router }
 
-var (
-	_ router.Feature     = (*Feature)(nil)
-	_ operation.Declarer = (*Feature)(nil)
-)
+var _ operation.Declarer = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "time" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

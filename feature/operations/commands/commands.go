@@ -58,8 +58,6 @@ type Feature struct {
 	byNode map[string]*command
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature, with a command for each operation that is declared elsewhere.
 // roleOf returns the role that a user can exercise now.
 func New(roleOf func(user string) operation.Role, operations ...operation.Operation) *Feature {
@@ -91,9 +89,6 @@ func (f *Feature) Personal(listed func() bool, operations ...operation.Operation
 }
 
 func (cmd *command) fullNode() string { return cmp.Or(cmd.space, stanza.NSAdmin) + "#" + cmd.node }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "commands" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

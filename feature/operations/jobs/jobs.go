@@ -50,7 +50,6 @@ var (
 type Feature struct{ r *router.Router }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
@@ -58,9 +57,6 @@ var (
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "jobs" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

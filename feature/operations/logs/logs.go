@@ -43,9 +43,6 @@ type Feature struct {
 // New returns the feature.
 func New() *Feature { return &Feature{} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "logs" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router, f.recent = reg.Router(), router.Part[*logging.Recent](reg.Env())

@@ -37,10 +37,7 @@ type Feature struct {
 	ldapWalls LDAPWalls // nil: no LDAP groups
 }
 
-var (
-	_ router.Feature         = (*Feature)(nil)
-	_ router.MessageStateful = (*Feature)(nil)
-)
+var _ router.MessageStateful = (*Feature)(nil)
 
 // New returns the feature.
 func New(rooms Rooms, files Files) *Feature { return &Feature{rooms: rooms, files: files} }
@@ -59,9 +56,6 @@ func (f *Feature) UseExternal(x archive.External) *Feature {
 	f.external = x
 	return f
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "transfer" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

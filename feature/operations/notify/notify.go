@@ -63,7 +63,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ router.Stateful    = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
@@ -78,9 +77,6 @@ func New() *Feature {
 	}
 	return f
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "notify" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -14,13 +14,8 @@ type Feature struct {
 	shelf *Shelf // of tables; nil: this node has none
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "reports" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -56,7 +56,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ router.AuditSpool  = (*Feature)(nil)
 	_ auth.Events        = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
@@ -66,9 +65,6 @@ var (
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "siem" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -59,7 +59,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ health.Checker     = (*Feature)(nil)
@@ -68,9 +67,6 @@ var (
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "tls" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

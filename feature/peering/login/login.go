@@ -53,16 +53,10 @@ type Feature struct {
 	slots  sync.Map // peer ID → semaphore
 }
 
-var (
-	_ router.Feature = (*Feature)(nil)
-	_ auth.Peers     = (*Feature)(nil)
-)
+var _ auth.Peers = (*Feature)(nil)
 
 // New returns the feature.
 func New(peers *peering.Feature) *Feature { return &Feature{peers: peers} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "peer-login" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

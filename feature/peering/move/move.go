@@ -69,18 +69,12 @@ type Feature struct {
 	arrived ArrivalHook
 }
 
-var (
-	_ router.Feature  = (*Feature)(nil)
-	_ router.Stateful = (*Feature)(nil)
-)
+var _ router.Stateful = (*Feature)(nil)
 
 // New returns the feature.
 func New(mesh *peering.Feature, accounts Accounts, rosters Rosters, aliases Aliases, messages Messages) *Feature {
 	return &Feature{mesh: mesh, accounts: accounts, rosters: rosters, aliases: aliases, messages: messages, renamed: jobs.NewSignal()}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "move" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -73,8 +73,6 @@ type Feature struct {
 	count   counters
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature and registers its transport. Its observer must be the queue's last: it discards presence
 // that clients have already, from which the others rebuild their state.
 func New(mesh *peering.Feature, queue *remote.Feature, rooms Rooms, presence Presence, composed Composed) *Feature {
@@ -83,9 +81,6 @@ func New(mesh *peering.Feature, queue *remote.Feature, rooms Rooms, presence Pre
 	queue.Observe(f.observe)
 	return f
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "relay" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

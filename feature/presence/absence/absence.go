@@ -104,15 +104,10 @@ type stored struct {
 	timer   *time.Timer
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(store choices.Store) *Feature {
 	return &Feature{choices: store, cached: map[jid.JID]*stored{}}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "absence" }
 
 // UseCalendar connects the feature to calendars. Call it before the router starts.
 func (f *Feature) UseCalendar(c Calendar) { f.calendar = c }

@@ -91,7 +91,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature     = (*Feature)(nil)
 	_ router.Stateful    = (*Feature)(nil)
 	_ monitor.Reporter   = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
@@ -100,9 +99,6 @@ var (
 
 // New returns the feature.
 func New(p Presence) *Feature { return &Feature{presence: p, wake: jobs.NewSignal()} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "calendar" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

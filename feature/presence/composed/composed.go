@@ -78,8 +78,6 @@ type Feature struct {
 	contacts []func(jid.JID) // are told of users whose contacts have changed
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New(absences *absence.Feature, store choices.Store) *Feature {
 	f := &Feature{absences: absences, choices: store, changed: map[jid.JID]bool{}, inputs: remembered{seed: maphash.MakeSeed()}}
@@ -87,9 +85,6 @@ func New(absences *absence.Feature, store choices.Store) *Feature {
 	absences.Watch(f.look)
 	return f
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "composed" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

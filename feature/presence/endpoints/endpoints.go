@@ -47,16 +47,10 @@ type Feature struct {
 	presence Presence
 }
 
-var (
-	_ router.Feature     = (*Feature)(nil)
-	_ operation.Declarer = (*Feature)(nil)
-)
+var _ operation.Declarer = (*Feature)(nil)
 
 // New returns the feature.
 func New(p Presence) *Feature { return &Feature{presence: p} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "endpoints" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

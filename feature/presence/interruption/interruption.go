@@ -86,10 +86,7 @@ type Feature struct {
 	attention attention
 }
 
-var (
-	_ router.Feature = (*Feature)(nil)
-	_ metric.Source  = (*Feature)(nil)
-)
+var _ metric.Source = (*Feature)(nil)
 
 // Exemption reports whether a user's quiet hours do not apply to a conversation.
 type Exemption func(r *router.Router, u jid.JID, conversation string) bool
@@ -98,9 +95,6 @@ type Exemption func(r *router.Router, u jid.JID, conversation string) bool
 func New(presence *composed.Feature, store choices.Store, exempt Exemption) *Feature {
 	return &Feature{presence: presence, choices: store, exempt: exempt}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "interruption" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -20,13 +20,8 @@ import (
 // Feature is the XEP-0012 responder.
 type Feature struct{ started time.Time }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature; the server's uptime counts from here.
 func New() *Feature { return &Feature{started: time.Now()} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "last" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -42,9 +42,6 @@ func New(presence *composed.Feature) *Feature {
 	return f
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "pws" }
-
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }
 

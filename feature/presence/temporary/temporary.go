@@ -56,9 +56,6 @@ func New(presence *composed.Feature, caps Capabilities) *Feature {
 	return &Feature{presence: presence, caps: caps, watchers: map[jid.JID]map[jid.JID]bool{}}
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "temporary-presence" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()

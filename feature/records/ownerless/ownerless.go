@@ -77,9 +77,6 @@ func New(conversations, audit, files Source) *Feature {
 	return &Feature{conversations: conversations, audit: audit, files: files}
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "ownerless" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()

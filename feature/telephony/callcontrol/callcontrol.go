@@ -54,7 +54,6 @@ type Feature struct {
 }
 
 var (
-	_ router.Feature   = (*Feature)(nil)
 	_ router.Stateful  = (*Feature)(nil)
 	_ csta.Switch      = (*Feature)(nil)
 	_ monitor.Reporter = (*Feature)(nil)
@@ -69,9 +68,6 @@ func New() *Feature {
 		placing:  map[string]placement{},
 	}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "callcontrol" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

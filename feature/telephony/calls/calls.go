@@ -46,9 +46,6 @@ func New(presence Presence) *Feature { return &Feature{presence: presence} }
 // UseRecorder has calls recorded for compliance. Call it before Setup.
 func (f *Feature) UseRecorder(r *capture.Recorder) { f.recorder = r }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "jingle" }
-
 // MessageState implements router.MessageStateful.
 func (*Feature) MessageState() fsm.Module { return state.Module() }
 

@@ -201,7 +201,7 @@ func whyNotLDAP(r fsm.Reader, stored, now *state.LDAP) string {
 // ldapEntry returns the entry that makes ldap.servers follow CUCM; nil if there is nothing to do.
 func ldapEntry(r fsm.Reader, stored, now *state.LDAP) *log.Entry {
 	key := config.SettingKey(ldapSetting, 0)
-	unchanged := fsm.Condition{Table: config.SettingTable, Key: key, Tag: fsm.TagOf(r, config.SettingTable, key)}
+	unchanged := config.SettingTable.Unchanged(r, key)
 	servers := state.LDAPServers(now)
 	if whyNotLDAP(r, stored, now) != "" || slices.Equal(servers, ldapServersInForce(r)) {
 		return nil

@@ -126,18 +126,12 @@ type follower struct {
 	wake       chan struct{}
 }
 
-var (
-	_ router.Feature   = (*Feature)(nil)
-	_ monitor.Reporter = (*Feature)(nil)
-)
+var _ monitor.Reporter = (*Feature)(nil)
 
 // New returns the feature.
 func New(userGroups *groups.Feature) *Feature {
 	return &Feature{userGroups: userGroups, running: map[string]*follower{}}
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "sync" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -41,9 +41,6 @@ func New(server func(fsm.Reader, jid.JID) string, rooms Rooms) *Feature {
 	return &Feature{server: server, rooms: rooms}
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "meeting" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	env := reg.Env()

@@ -29,16 +29,10 @@ type Feature struct {
 	trunks   trunks
 }
 
-var (
-	_ router.Feature  = (*Feature)(nil)
-	_ router.Stateful = (*Feature)(nil)
-)
+var _ router.Stateful = (*Feature)(nil)
 
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "phones" }
 
 // State implements router.Stateful.
 func (*Feature) State() fsm.Module { return state.Module() }

@@ -53,10 +53,7 @@ type Feature struct {
 	count                counters
 }
 
-var (
-	_ router.Feature   = (*Feature)(nil)
-	_ softphone.Switch = (*Feature)(nil)
-)
+var _ softphone.Switch = (*Feature)(nil)
 
 // New returns the feature. Call it before other transports register, so that federation does not claim its domains.
 // callsEnabled reports whether Jingle calls are allowed at all.
@@ -65,9 +62,6 @@ func New(queue Queue, callsEnabled func() bool) *Feature {
 	queue.Register(router.Transport{Name: softphone.Transport, Serves: f.serves, Domains: f.domains, Send: f.fromClient})
 	return f
 }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "softphone" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -45,13 +45,8 @@ type Feature struct {
 	key     []byte           // for credentials of the built-in servers
 }
 
-var _ router.Feature = (*Feature)(nil)
-
 // New returns the feature.
 func New() *Feature { return &Feature{} }
-
-// Name implements router.Feature.
-func (*Feature) Name() string { return "calls" }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {

@@ -147,8 +147,7 @@ func (o *Operator) requestKeys() (keys []string, err error) {
 }
 
 func (o *Operator) addRequestKey(ctx context.Context, key string) error {
-	unchanged := fsm.Condition{Table: cluster.SecretTable, Key: []byte(requestKeysSecret)}
-	unchanged.Tag = fsm.TagOf(o.p.State, unchanged.Table, unchanged.Key)
+	unchanged := cluster.SecretTable.Unchanged(o.p.State, requestKeysSecret)
 	keys, err := o.requestKeys()
 	if err != nil {
 		return err

@@ -53,7 +53,7 @@ func (o *Operator) Transaction(ctx context.Context, run func(ctx context.Context
 	}
 	entries := s.entries
 	if len(entries) > 1 {
-		always := fsm.Condition{Table: config.SettingTable, Key: config.SettingKey("", 0)} // no setting has this name
+		always := config.SettingTable.Absent(config.SettingKey("", 0)) // no setting has this name
 		all, err := fsm.If(always, entries...)
 		if err != nil {
 			return err

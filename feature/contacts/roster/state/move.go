@@ -25,8 +25,7 @@ func Snapshot(r fsm.Reader, owner jid.JID) []byte {
 
 // Unchanged is the condition that a roster is still as it is now.
 func Unchanged(r fsm.Reader, owner jid.JID) fsm.Condition {
-	key := rosterTable.EncodeKey(rosterKey(owner))
-	return fsm.Condition{Table: rosterTable, Key: key, Tag: fsm.TagOf(r, rosterTable, key)}
+	return rosterTable.Unchanged(r, rosterKey(owner))
 }
 
 // Adopt gives a user who moves here the roster of a Snapshot, within another module's entry. It writes only the

@@ -94,9 +94,6 @@ func New(presences *composed.Feature, absences *absence.Feature, delivery *prese
 	return f
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "duty-availability" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.router = reg.Router()

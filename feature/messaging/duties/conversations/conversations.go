@@ -53,9 +53,6 @@ type Feature struct {
 // New returns the feature.
 func New(muc *rooms.Feature) *Feature { return &Feature{rooms: muc} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "duty-conversations" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()

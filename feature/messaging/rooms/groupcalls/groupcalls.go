@@ -34,9 +34,6 @@ type Feature struct {
 // New returns the feature.
 func New(muc *rooms.Feature, calls Calls) *Feature { return &Feature{muc, calls} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "groupcalls" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(*router.Registry) error {
 	f.rooms.Extend(rooms.Extension{

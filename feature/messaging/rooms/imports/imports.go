@@ -33,9 +33,6 @@ type Feature struct {
 // New returns the feature.
 func New(muc *rooms.Feature) *Feature { return &Feature{rooms: muc} }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "room-imports" }
-
 // UseAliases lets the feature find users by names other than their JIDs. Call it before the router starts.
 func (f *Feature) UseAliases(index usernames.Index) { f.aliases = index }
 

@@ -51,9 +51,6 @@ func New(muc *rooms.Feature, visible *visible.Groups) *Feature {
 	return &Feature{rooms: muc, visible: visible}
 }
 
-// Name implements router.Feature.
-func (*Feature) Name() string { return "posters" }
-
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r = reg.Router()

@@ -95,7 +95,7 @@ func RosterEntry(name string, snapshot []byte, identity uint64) *log.Entry {
 
 // Unchanged is the condition that a user's active move is still as it is now.
 func Unchanged(r fsm.Reader, name string) fsm.Condition {
-	return fsm.Condition{Table: ActiveTable, Key: []byte(name), Tag: fsm.TagOf(r, ActiveTable, []byte(name))}
+	return ActiveTable.Unchanged(r, name)
 }
 
 // Active returns a user's unfinished move, or nil.
