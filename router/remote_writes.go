@@ -4,21 +4,17 @@ import (
 	"context"
 
 	"muster/internal/jid"
+	"muster/internal/rpc"
 )
-
-// RemoteWrite is an RPC that has another actor, such as a MUC room, store a client's message. The handler must be
-// idempotent. It responds with nothing if it accepts the message, and with a Timeout fault if it may yet store it.
-type RemoteWrite struct {
-	To     jid.JID
-	Method string
-	Body   []byte
-	Stored func() bool // reports whether this node's message log has the message; runs outside the actor
-}
 
 // CallWrite is to Call what ProposeMessage is to a single proposal: once an attempt has an unknown outcome, it retries
 // until the outcome is known. If done receives a refusal or an error, the message was not stored. c must have a session.
-func (c *Ctx) CallWrite(call RemoteWrite, done func(c *Ctx, refusal []byte, err error)) {
-	w := &remoteWrite{RemoteWrite: call, c: c, from: c.from, input: c.Session.current, respond: done}
+//
+// The handler, such as a MUC room's, must be idempotent. It responds with nothing if it accepts the message, and with a
+// Timeout fault if it may yet store it. stored reports whether this node's message log has the message, and runs outside
+// the actor.
+func (c *Ctx) CallWrite[Q any](to jid.JID, method rpc.Actor[Q, []byte], q Q, stored func() bool, done func(c *Ctx, refusal []byte, err error)) {
+	w := &remoteWrite{to: to, method: string(method), body: rpc.Encode(q), stored: stored, c: c, from: c.from, input: c.Session.current, respond: done}
 	if c.Session.Repeated() {
 		w.setInDoubt()
 	}
@@ -33,8 +29,11 @@ func (c *Ctx) CallWrite(call RemoteWrite, done func(c *Ctx, refusal []byte, err 
 
 // remoteWrite is a CallWrite in progress. Its write has no entry, and only tracks whether the outcome is known.
 type remoteWrite struct {
-	RemoteWrite
 	write
+	to      jid.JID
+	method  string
+	body    []byte
+	stored  func() bool
 	respond func(c *Ctx, refusal []byte, err error)
 }
 
@@ -58,11 +57,11 @@ func (w *remoteWrite) try() bool {
 	ctx, cancel := context.WithTimeout(a.r.ctx, proposeTimeout)
 	defer cancel()
 
-	refusal, err := a.r.callWithRetries(ctx, envelope{to: w.To, method: w.Method, urgent: w.isUrgent(), caller: w.c}, w.request)
+	refusal, err := a.r.callWithRetries(ctx, envelope{to: w.to, method: w.method, urgent: w.isUrgent(), caller: w.c}, w.request)
 	switch {
 	case a.r.ctx.Err() != nil:
 		return true // without a result: if the session continues, its next home repeats the write
-	case err == nil && len(refusal) == 0, w.Stored():
+	case err == nil && len(refusal) == 0, w.stored():
 		refusal, err = nil, nil
 	case err != nil && w.undecided(err):
 		if ctx.Err() != nil { // the client has waited long enough during the call
@@ -74,7 +73,7 @@ func (w *remoteWrite) try() bool {
 		if a.r.reg.Parts.Recorder.Flush(ctx) != nil {
 			return false
 		}
-		if w.Stored() {
+		if w.stored() {
 			refusal, err = nil, nil
 		}
 	}
@@ -88,5 +87,5 @@ func (w *remoteWrite) request(again bool) []byte {
 	if again && !w.inDoubt {
 		w.setInDoubt()
 	}
-	return w.Body
+	return w.body
 }

@@ -292,8 +292,8 @@ func (v Room) Commit(c *router.Ctx, m *Message, done func(error)) {
 // handles the RPC with Submitted. refusal is the room's error stanza, or nil.
 func (f *Feature) Submit(c *router.Ctx, method Submission, p *stanza.Packet, done func(c *router.Ctx, refusal *stanza.Packet, err error)) {
 	q := f.keyed(c, named(c, questionOf(c, p)))
-	call := router.RemoteWrite{To: p.To.Bare(), Method: string(method), Body: q.EncodeRPC(), Stored: func() bool { return f.committed(q) }}
-	c.CallWrite(call, func(c *router.Ctx, answer []byte, err error) {
+	stored := func() bool { return f.committed(q) }
+	c.CallWrite(p.To.Bare(), method, *q, stored, func(c *router.Ctx, answer []byte, err error) {
 		var refusal *stanza.Packet
 		if len(answer) > 0 {
 			refusal, err = stanza.ParsePacket(answer)
