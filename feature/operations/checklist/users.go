@@ -6,7 +6,6 @@ import (
 	roster "muster/feature/contacts/roster/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/feature/operations/activity"
-	"muster/fsm"
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/phrase"
@@ -38,13 +37,11 @@ func (f facts) accounts(context.Context) (string, error) {
 }
 
 func (f facts) contacts(context.Context) (string, error) {
-	if hasRows(f.state, groups.Rosters) || hasRows(f.state, roster.Rosters) {
+	if !groups.Rosters.Range(f.state).Empty() || !roster.Rosters.Range(f.state).Empty() {
 		return "", nil
 	}
 	return textNoContacts.Text(), nil
 }
-
-func hasRows(r fsm.Reader, t fsm.AnyTable) bool { return !t.Bytes().Range(r).Empty() }
 
 func (f facts) login(ctx context.Context) (string, error) {
 	census := f.Census(ctx)

@@ -105,7 +105,7 @@ func (f *Feature) scheduleMoves(reg *router.Registry) {
 	slotsByPeer := map[string]chan struct{}{}
 	reg.Schedule(router.Job{Name: "move", Wake: wake, Keys: func() map[string]router.Job {
 		keys := map[string]router.Job{}
-		state.EachActive(f.r.State(), func(m *state.Move) {
+		for m := range state.ActiveTable.Values(f.r.State()) {
 			if slotsByPeer[m.Peer] == nil {
 				slotsByPeer[m.Peer] = make(chan struct{}, concurrentMoves)
 			}
@@ -113,7 +113,7 @@ func (f *Feature) scheduleMoves(reg *router.Registry) {
 			keys[fmt.Sprint(m.Id, " ", m.User)] = router.Job{Name: label(m), FirstRetry: firstRetry, MaxRetry: longestRetry,
 				Event: "move_interrupted", Attrs: []any{"user", m.User, "peer", m.PeerName}, OwnAlarm: true,
 				Step: func(ctx context.Context) (bool, error) { return f.advance(ctx, refOf(m), slots) }}
-		})
+		}
 		return keys
 	}})
 }

@@ -162,7 +162,7 @@ func (f *Feature) cancel(ctx context.Context, in *Cancellation) (*Result, error)
 		return nil, fault.New(fault.BadRequest, "move.cancel", "", "name the users, or use --all")
 	}
 	if in.All {
-		state.EachActive(f.r.State(), func(m *state.Move) { names = append(names, m.User) })
+		names = slices.AppendSeq(names, state.ActiveTable.Keys(f.r.State()))
 		operation.NameTargets(ctx, names)
 	}
 	out := &Result{Users: []string{}}
@@ -238,9 +238,13 @@ func (f *Feature) status(_ context.Context, in *Filter) (*Status, error) {
 			count[m.Phase]++
 		}
 	}
-	state.EachActive(r, add)
+	for m := range state.ActiveTable.Values(r) {
+		add(m)
+	}
 	active := len(all)
-	state.EachFinished(r, add)
+	for m := range state.FinishedTable.Values(r) {
+		add(m)
+	}
 	slices.SortStableFunc(all[active:], func(a, b *state.Move) int { return cmp.Compare(b.Advanced, a.Advanced) })
 	out := &Status{Text: textStatus.Text(active, count[state.Done], count[state.Cancelled]), Moves: []Progress{}, More: len(all) > maxUsers}
 	for _, m := range all[:min(len(all), maxUsers)] {
@@ -255,11 +259,12 @@ func (f *Feature) status(_ context.Context, in *Filter) (*Status, error) {
 
 // census counts the active moves and returns the stuck ones. One that only waits for its turn has no problem.
 func census(r fsm.Reader, now time.Time) (active int, stuck []*state.Move) {
-	state.EachActive(r, func(m *state.Move) {
-		if active++; m.Problem != "" && now.Sub(time.Unix(0, m.Advanced)) > stuckAfter {
+	for m := range state.ActiveTable.Values(r) {
+		active++
+		if m.Problem != "" && now.Sub(time.Unix(0, m.Advanced)) > stuckAfter {
 			stuck = append(stuck, m)
 		}
-	})
+	}
 	return active, stuck
 }
 

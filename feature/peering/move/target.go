@@ -142,7 +142,7 @@ func (f *Feature) takeAccount(ctx context.Context, m *state.Move, in *accountDat
 	if len(in.Account)+len(in.Roster) > log.MaxBody/2 {
 		return fault.New(fault.TooLarge, "move.account", m.User, "the roster exceeds 4 MiB, too large to move to a peer cluster; remove some contacts")
 	}
-	e, err := fsm.If(state.Unchanged(r, m.User), user.AdmitEntry(m.User, in.Account), state.RosterEntry(m.User, in.Roster, in.Identity))
+	e, err := fsm.If(state.ActiveTable.Unchanged(r, m.User), user.AdmitEntry(m.User, in.Account), state.RosterEntry(m.User, in.Roster, in.Identity))
 	if err != nil {
 		return err
 	}

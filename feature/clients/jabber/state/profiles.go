@@ -116,14 +116,10 @@ func assign(tx *fsm.Tx, body *jabberpb.Assign) error {
 		return NoProfile(body.Profile)
 	}
 	for _, name := range body.Users {
-		switch {
-		case !user.Exists(tx, name):
+		if !user.Exists(tx, name) {
 			return fault.New(fault.NotFound, "profile.assign", name, "there is no user "+name)
-		case body.Profile == "":
-			assignments.Delete(tx, name)
-		default:
-			assignments.Put(tx, name, body.Profile)
 		}
+		assignments.PutOrDelete(tx, name, body.Profile, body.Profile != "")
 	}
 	return nil
 }

@@ -157,9 +157,7 @@ func peerContacts(tx *fsm.Tx, owner jid.JID, deleted bool) (names []string) {
 
 // journal records a rename or a deletion for the present peers.
 func journal(tx *fsm.Tx, row *movepb.Rename) {
-	for id := range peering.PeerTable.Keys(tx) {
-		row.Peers = append(row.Peers, id)
-	}
+	row.Peers = slices.AppendSeq(row.Peers, peering.PeerTable.Keys(tx))
 	if len(row.Peers) == 0 {
 		return
 	}

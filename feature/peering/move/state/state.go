@@ -30,16 +30,16 @@ const (
 
 // Tables of this module.
 var (
-	ActiveTable = fsm.NewTable[string, *Move]("move.active", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since)   // by user
-	finished    = fsm.NewTable[string, *Move]("move.finished", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(peering.Since)  // each user's latest
-	rosters     = fsm.NewTable[string, []byte]("move.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since) // user → the roster snapshot that an incoming move applied last
+	ActiveTable   = fsm.NewTable[string, *Move]("move.active", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since)   // by user
+	FinishedTable = fsm.NewTable[string, *Move]("move.finished", fsm.Naming(fsm.NeverDeleted, fsm.Internal)).Since(peering.Since)  // each user's latest
+	rosters       = fsm.NewTable[string, []byte]("move.rosters", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(peering.Since) // user → the roster snapshot that an incoming move applied last
 )
 
 // Module returns the module of moves and renames.
 func Module() fsm.Module {
 	return fsm.Module{
 		Name:         "feature/peering/move/state",
-		Tables:       []fsm.AnyTable{ActiveTable, finished, rosters, JournalTable, successors, releases, acquisitions},
+		Tables:       []fsm.AnyTable{ActiveTable, FinishedTable, rosters, JournalTable, successors, releases, acquisitions},
 		Handlers:     map[log.Kind]fsm.Handler{log.MoveStart: fsm.Handle(start), log.MoveUpdate: fsm.HandleEntry(update), log.MoveRoster: fsm.Handle(adoptRoster), log.MoveConfirm: fsm.Handle(confirm)},
 		UserDeleting: journalDeletion,
 		UserRenamed:  journalRename,
@@ -93,37 +93,20 @@ func RosterEntry(name string, snapshot []byte, identity uint64) *log.Entry {
 	return log.New(log.MoveRoster, &movepb.Roster{User: name, Snapshot: snapshot, Identity: identity})
 }
 
-// Unchanged is the condition that a user's active move is still as it is now.
-func Unchanged(r fsm.Reader, name string) fsm.Condition {
-	return ActiveTable.Unchanged(r, name)
-}
-
 // Active returns a user's unfinished move, or nil.
 func Active(r fsm.Reader, name string) *Move { return get(r, ActiveTable, name) }
 
 // Finished returns a user's latest finished move, or nil.
-func Finished(r fsm.Reader, name string) *Move { return get(r, finished, name) }
+func Finished(r fsm.Reader, name string) *Move { return get(r, FinishedTable, name) }
 
 // Copied returns the message number up to which a user's latest finished move has copied offline messages, or 0.
 func Copied(r fsm.Reader, name string) uint64 { return Finished(r, name).GetForwarded() }
-
-// EachActive calls fn for the unfinished moves, in order of JID.
-func EachActive(r fsm.Reader, fn func(*Move)) { each(r, ActiveTable, fn) }
-
-// EachFinished calls fn for the finished moves, in order of JID.
-func EachFinished(r fsm.Reader, fn func(*Move)) { each(r, finished, fn) }
 
 func get(r fsm.Reader, t *fsm.Table[string, *Move], name string) *Move {
 	if m, ok := t.Get(r, name); ok {
 		return m
 	}
 	return nil
-}
-
-func each(r fsm.Reader, t *fsm.Table[string, *Move], fn func(*Move)) {
-	for m := range t.Values(r) {
-		fn(m)
-	}
 }
 
 func start(tx *fsm.Tx, body *Move) error {
@@ -190,13 +173,13 @@ func finish(tx *fsm.Tx, m *Move) {
 	ActiveTable.Delete(tx, m.User)
 	rosters.Delete(tx, m.User)
 	for _, from := range []string{"", m.User} {
-		for name, old := range finished.Range(tx).From(from).Limit(sweep).All() {
+		for name, old := range FinishedTable.Range(tx).From(from).Limit(sweep).All() {
 			if tx.Time().Sub(time.Unix(0, old.Advanced)) > Retention {
-				finished.Delete(tx, name)
+				FinishedTable.Delete(tx, name)
 			}
 		}
 	}
-	finished.Put(tx, m.User, m)
+	FinishedTable.Put(tx, m.User, m)
 }
 
 func adoptRoster(tx *fsm.Tx, body *movepb.Roster) error {

@@ -60,10 +60,7 @@ func set(tx *fsm.Tx, body *calendarpb.SetPerson) error {
 		return fault.New(fault.NotFound, "calendar.person", body.User, "there is no user "+body.User)
 	case body.Mailbox != "" && !ValidMailbox(body.Mailbox):
 		return fault.New(fault.BadRequest, "calendar.person", body.User, "a mailbox has an address such as alice@example.com")
-	case !body.Off && body.Mailbox == "":
-		Table.Delete(tx, body.User)
-		return nil
 	}
-	Table.Put(tx, body.User, &calendarpb.SetPerson{Off: body.Off, Mailbox: body.Mailbox})
+	Table.PutOrDelete(tx, body.User, &calendarpb.SetPerson{Off: body.Off, Mailbox: body.Mailbox}, body.Off || body.Mailbox != "")
 	return nil
 }

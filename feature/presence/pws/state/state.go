@@ -60,7 +60,7 @@ func Module() fsm.Module {
 		Tables: []fsm.AnyTable{Applications, Sessions, Endpoints, Subscriptions},
 		Handlers: map[log.Kind]fsm.Handler{
 			log.PWSApplication: fsm.Handle(setApplication), log.PWSLogin: fsm.Handle(login), log.PWSLogout: fsm.Handle(logout),
-			log.PWSEndpoint: fsm.Handle(setEndpoint), log.PWSSubscription: fsm.Handle(setSubscription), log.PWSExpire: expire,
+			log.PWSEndpoint: fsm.Handle(setEndpoint), log.PWSSubscription: fsm.Handle(setSubscription), log.PWSExpire: fsm.Handle(expire),
 		},
 		Revoked: revoked,
 		UserDeleted: func(tx *fsm.Tx, name string) error {

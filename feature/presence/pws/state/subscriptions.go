@@ -192,10 +192,7 @@ func Reassigned(r fsm.Reader, s *Subscription, contact string) bool {
 	return peers.Reassigned(r, contact, identityOf(s, contact))
 }
 
-func expire(tx *fsm.Tx, e *log.Entry) error {
-	if err := e.Unmarshal(&pwspb.Expire{}); err != nil {
-		return err
-	}
+func expire(tx *fsm.Tx, _ *pwspb.Expire) error {
 	now, deleted := tx.Time().Unix(), map[uint32]bool{}
 	for e := range Endpoints.Values(tx) {
 		if e.Expires <= now {

@@ -75,10 +75,7 @@ func set(tx *fsm.Tx, t *fsm.Table[lineKey, string], name, line, value string) er
 		return fault.New(fault.NotFound, "callcontrol.set", name, "user "+name+" does not exist")
 	case line == "" || len(line) > maxNumber || len(value) > maxNumber:
 		return fault.New(fault.BadRequest, "callcontrol.set", name, "the line is missing, or a number is too long")
-	case value == "":
-		t.Delete(tx, lineKey{name, line})
-	default:
-		t.Put(tx, lineKey{name, line}, value)
 	}
+	t.PutOrDelete(tx, lineKey{name, line}, value, value != "")
 	return nil
 }

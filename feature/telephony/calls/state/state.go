@@ -52,7 +52,7 @@ var (
 
 // Module returns the module of the message log.
 func Module() fsm.Module {
-	return fsm.Module{Name: "feature/telephony/calls/state", Tables: []fsm.AnyTable{Calls, byUser, Ended}, Handlers: map[log.Kind]fsm.Handler{log.CallEvent: apply}}
+	return fsm.Module{Name: "feature/telephony/calls/state", Tables: []fsm.AnyTable{Calls, byUser, Ended}, Handlers: map[log.Kind]fsm.Handler{log.CallEvent: fsm.Handle(apply)}}
 }
 
 // Entry applies an event. An offer with a reason has already failed. Faults: BadRequest, and TooLarge beyond MaxCalls.
@@ -129,11 +129,7 @@ func indexKeys(c *Call, key callKey) []indexKey {
 	return []indexKey{{Bare(c.Caller), key}, {Bare(c.Callee), key}, {c.Quota, key}}
 }
 
-func apply(tx *fsm.Tx, entry *log.Entry) error {
-	e := &Event{}
-	if err := entry.Unmarshal(e); err != nil {
-		return err
-	}
+func apply(tx *fsm.Tx, e *Event) error {
 	if Bare(e.From) == "" || Bare(e.To) == "" || Bare(e.From) == Bare(e.To) || len(e.Id) > MaxID || e.Time <= 0 || strings.Contains(e.From.Jid+e.To.Jid+e.Quota+e.Id, "\x00") {
 		return fault.New(fault.BadRequest, "calls.event", "", "a call event requires two parties, a time and a valid session ID")
 	}
