@@ -1,8 +1,6 @@
 package fsm
 
-import (
-	"bytes"
-)
+import "bytes"
 
 // RenameHook is called in the transaction that renames a user, while both the old and the new account exist.
 // Module.UserDeleted then runs for the old JID, so the hook only needs to copy rows.

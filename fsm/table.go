@@ -1,8 +1,9 @@
 package fsm
 
 import (
-	"muster/log"
 	"reflect"
+
+	"muster/log"
 )
 
 // Table is a named set of rows of type V in the replicated state, ordered by their stored keys of type K. Each table has

@@ -10,9 +10,7 @@ import (
 )
 
 // Get implements Reader on the latest applied state.
-func (m *Machine) Get(t *Storage, key []byte) ([]byte, bool) {
-	return load(m.store, t.key(key))
-}
+func (m *Machine) Get(t *Storage, key []byte) ([]byte, bool) { return load(m.store, t.key(key)) }
 
 // Scan implements Reader on the latest applied state. Each call sees a consistent snapshot.
 func (m *Machine) Scan(t *Storage, prefix, from []byte, fn func(key, value []byte) bool) {

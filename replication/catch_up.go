@@ -5,10 +5,11 @@ import (
 	"context"
 	"errors"
 	"io"
-	"muster/internal/rpc"
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"muster/internal/rpc"
 )
 
 // catchUpTransport brings a follower that is far behind up to date (DESIGN.md, "Catching up").

@@ -119,7 +119,7 @@ func (r *Recoverer) serveTakeover(_ context.Context, _ uint32, req takeoverReque
 	return rpc.None{}, nil
 }
 
-// call sends a JSON-encoded recovery RPC to a node and decodes the reply into the out argument, unless that is nil.
+// call sends a recovery RPC to a node.
 func (r *Recoverer) call[Q, A any](ctx context.Context, node uint32, method rpc.Member[Q, A], request Q) (A, error) {
 	ctx, cancel := context.WithTimeout(ctx, recoveryCallTimeout)
 	defer cancel()

@@ -263,11 +263,7 @@ func removeGroup(tx *fsm.Tx, body *clusterpb.GroupRemove) error {
 	return nil
 }
 
-func setMode(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Mode
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setMode(tx *fsm.Tx, body *clusterpb.Mode) error {
 	row, ok := InfoTable.Get(tx, fsm.None{})
 	if !ok {
 		return noCluster("assign.mode")
@@ -357,11 +353,7 @@ func Unbalanced(r fsm.Reader) int {
 	}
 }
 
-func requestBalance(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Balance
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func requestBalance(tx *fsm.Tx, e *log.Entry, body *clusterpb.Balance) error {
 	row, ok := InfoTable.Get(tx, fsm.None{})
 	if !ok {
 		return noCluster("assign.balance")

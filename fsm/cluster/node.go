@@ -179,11 +179,7 @@ func saveGroup(tx *fsm.Tx, g Group) {
 	GroupTable.Put(tx, g.Name, &clusterpb.GroupRow{Nodes: g.Nodes, Ha: g.HA})
 }
 
-func setVersion(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.VersionSet
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func setVersion(tx *fsm.Tx, body *clusterpb.VersionSet) error {
 	row, ok := InfoTable.Get(tx, fsm.None{})
 	if !ok {
 		return noCluster("cluster.version")
@@ -227,11 +223,7 @@ func addToken(tx *fsm.Tx, body *clusterpb.Token) error {
 	return nil
 }
 
-func joinNode(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Join
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func joinNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Join) error {
 	if err := checkMember("node.join", body.Node); err != nil {
 		return err
 	}
@@ -403,11 +395,7 @@ func updateNode(tx *fsm.Tx, body *clusterpb.Update) error {
 	return nil
 }
 
-func movePublisher(tx *fsm.Tx, e *log.Entry) error {
-	var body clusterpb.Publisher
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func movePublisher(tx *fsm.Tx, body *clusterpb.Publisher) error {
 	row, ok := InfoTable.Get(tx, fsm.None{})
 	if !ok {
 		return noCluster("publisher.move")

@@ -53,7 +53,7 @@ func Module(inUse ...InUse) fsm.Module {
 		Upgraded: upgrade,
 		Handlers: map[log.Kind]fsm.Handler{
 			log.DomainAdd:    fsm.Handle(addDomain),
-			log.DomainRemove: func(tx *fsm.Tx, e *log.Entry) error { return removeDomain(tx, e, inUse) },
+			log.DomainRemove: fsm.Handle(func(tx *fsm.Tx, body *configpb.Domain) error { return removeDomain(tx, body, inUse) }),
 			log.SettingSet:   fsm.HandleEntry(setSetting),
 			log.SettingReset: fsm.HandleEntry(resetSetting),
 		},
@@ -108,11 +108,7 @@ func addDomain(tx *fsm.Tx, body *configpb.Domain) error {
 	return nil
 }
 
-func removeDomain(tx *fsm.Tx, e *log.Entry, inUse []InUse) error {
-	var body configpb.Domain
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func removeDomain(tx *fsm.Tx, body *configpb.Domain, inUse []InUse) error {
 	if !IsDomain(tx, body.Name) {
 		return fault.New(fault.NotFound, "domain.remove", body.Name, "no such domain")
 	}

@@ -1,10 +1,11 @@
 package state
 
 import (
-	"muster/internal/rpc"
 	"regexp"
 	"slices"
 	"time"
+
+	"muster/internal/rpc"
 )
 
 // Stay is a time range of a MUC room whose messages a user received.

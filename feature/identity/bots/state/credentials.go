@@ -112,11 +112,7 @@ func TargetDeleted(tx *fsm.Tx, target string) {
 	}
 }
 
-func (rooms Ownership) grant(tx *fsm.Tx, e *log.Entry) error {
-	c := new(Credential)
-	if err := e.Unmarshal(c); err != nil {
-		return err
-	}
+func (rooms Ownership) grant(tx *fsm.Tx, c *Credential) error {
 	refuse := func(code fault.Code, text string) error { return fault.New(code, "bot.grant", c.Target, text) }
 	account, _ := user.Get(tx, c.Account)
 	isRoom, owner := rooms(tx, c.Target, c.Account)

@@ -43,7 +43,7 @@ func Module(rooms Ownership) fsm.Module {
 	return fsm.Module{
 		Name:         "feature/identity/bots/state",
 		Tables:       []fsm.AnyTable{accounts, Credentials, byJID},
-		Handlers:     map[log.Kind]fsm.Handler{log.BotCreate: fsm.Handle(create), log.BotGrant: rooms.grant, log.BotRevoke: fsm.Handle(revoke), log.BotUsage: fsm.Handle(report)},
+		Handlers:     map[log.Kind]fsm.Handler{log.BotCreate: fsm.Handle(create), log.BotGrant: fsm.Handle(rooms.grant), log.BotRevoke: fsm.Handle(revoke), log.BotUsage: fsm.Handle(report)},
 		UserDeleted:  userDeleted,
 		UserRevoked:  userRevoked,
 		UserRenamed:  userRenamed,

@@ -24,7 +24,6 @@ var (
 	ProgressTable = fsm.NewTable[string, *schemepb.Progress]("scheme.progress", fsm.Impersonal).Since(Since)                           // at progressKey
 	planned       = fsm.NewTable[string, string]("scheme.planned", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since)           // old JID → new JID
 	skipped       = fsm.NewTable[string, *schemepb.Rename]("scheme.skipped", fsm.ByKey(1, fsm.WithAccount, fsm.Internal)).Since(Since) // by the old JID, which the row leaves out
-
 )
 
 const progressKey = "latest"

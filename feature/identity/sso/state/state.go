@@ -29,7 +29,6 @@ var (
 	replays  = fsm.NewTable[replayKey, int64]("sso.replays", fsm.Naming(fsm.AfterPeriod, fsm.Credential)).Since(Since) // a row is the expiry
 	expiries = fsm.NewTable[expiryKey, fsm.None]("sso.expiries", fsm.Naming(fsm.WithAccount, fsm.Credential)).Since(Since)
 	cutoffs  = fsm.NewTable[string, int64]("sso.cutoffs", fsm.Naming(fsm.WithAccount, fsm.Internal)).Since(Since) // user or deletedKey → time of the last revocation
-
 )
 
 const configKey = "saml"
