@@ -77,13 +77,9 @@ func exportOf(x *compliancepb.Export) Export {
 	return Export{x.Id, x.Criteria, x.Format, x.Reason, x.Requester, timeOf(x.Time), x.Status, x.Decider, timeOf(x.Decided), x.Records, x.Checksum}
 }
 
-func changeExport(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Export
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func changeExport(tx *fsm.Tx, body *compliancepb.Export) error {
 	if body.Id == 0 {
-		return request(tx, &body)
+		return request(tx, body)
 	}
 	refuse := func(code fault.Code, text string) error {
 		return fault.New(code, "compliance.export", strconv.FormatUint(body.Id, 10), text)

@@ -78,11 +78,7 @@ func Gaps(control fsm.Reader, kind GapKind) (all []Gap) {
 	return all
 }
 
-func putGap(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.Gap
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func putGap(tx *fsm.Tx, body *compliancepb.Gap) error {
 	switch GapKind(body.Kind) {
 	case RecordingOff, AcceptedLoss, RecordingFailed, RecordsExpired, RolledBack:
 	default:

@@ -92,11 +92,7 @@ func SettleRefusalsEntry(all []Refusal) *log.Entry {
 	return journalEntry(compliancepb.JournalChange_SETTLE, Journal{Refused: all})
 }
 
-func changeJournal(tx *fsm.Tx, e *log.Entry) error {
-	var body compliancepb.JournalChange
-	if err := e.Unmarshal(&body); err != nil {
-		return err
-	}
+func changeJournal(tx *fsm.Tx, body *compliancepb.JournalChange) error {
 	row := journalRows.Value(tx, journalKey)
 	switch in := body.Journal; body.Action {
 	case compliancepb.JournalChange_START, compliancepb.JournalChange_STOP:

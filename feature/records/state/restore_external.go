@@ -90,12 +90,8 @@ func AdoptHoldEntry(h Hold) *log.Entry {
 	return log.New(log.HoldAdopt, &compliancepb.Hold{Name: fsm.Text(h.Name), Reason: fsm.Text(h.Reason), By: fsm.Text(h.By), Jids: h.JIDs, Time: h.Time.UnixNano()})
 }
 
-func adoptHold(tx *fsm.Tx, e *log.Entry) error {
-	var in compliancepb.Hold
-	if err := e.Unmarshal(&in); err != nil {
-		return err
-	}
-	if !wellFormed(&in) {
+func adoptHold(tx *fsm.Tx, in *compliancepb.Hold) error {
+	if !wellFormed(in) {
 		return fault.New(fault.BadRequest, "compliance.adopt-hold", in.Name, "a legal hold requires a name and at least one user or room")
 	}
 	if Released(tx, in.Name, time.Unix(0, in.Time)) {

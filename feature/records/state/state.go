@@ -97,7 +97,7 @@ func MessageModule() fsm.Module {
 		Name:   moduleName,
 		Tables: []fsm.AnyTable{Records, index, once, Cursors, adoptions},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceRecord: fsm.Handle(record), log.ComplianceCursor: fsm.Handle(moveCursor),
-			log.ComplianceExpire: fsm.Handle(expire), log.ComplianceDrop: fsm.Handle(drop), log.ComplianceJournal: changeJournal, log.RecordAdopt: fsm.Handle(adoptRecord)},
+			log.ComplianceExpire: fsm.Handle(expire), log.ComplianceDrop: fsm.Handle(drop), log.ComplianceJournal: fsm.Handle(changeJournal), log.RecordAdopt: fsm.Handle(adoptRecord)},
 	}
 }
 
@@ -107,8 +107,8 @@ func Module() fsm.Module {
 		Name:   moduleName,
 		Tables: []fsm.AnyTable{HoldTable, RuleTable, members, formerNames, exports, GapTable, LimitTable, released, facts, groupHolds},
 		Handlers: map[log.Kind]fsm.Handler{log.ComplianceHold: fsm.Handle(changeHold), log.ComplianceRule: fsm.Handle(setRule),
-			log.ComplianceMembers: fsm.Handle(setMembers), log.ComplianceExport: changeExport, log.ComplianceGap: putGap,
-			log.ComplianceLimits: fsm.Handle(storeLimits), log.ComplianceFact: fsm.Handle(storeFact), log.HoldAdopt: adoptHold},
+			log.ComplianceMembers: fsm.Handle(setMembers), log.ComplianceExport: fsm.Handle(changeExport), log.ComplianceGap: fsm.Handle(putGap),
+			log.ComplianceLimits: fsm.Handle(storeLimits), log.ComplianceFact: fsm.Handle(storeFact), log.HoldAdopt: fsm.Handle(adoptHold)},
 		UserRenamed:      renameUser,
 		UserRetained:     fsm.LeaveRows, // holds follow the messages
 		UserRestored:     fsm.LeaveRows,

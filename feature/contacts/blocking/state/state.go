@@ -42,7 +42,7 @@ func Module() fsm.Module {
 		Name:   "feature/contacts/blocking/state",
 		Tables: []fsm.AnyTable{Lists, countTable, blockers.Table, PrivacyTable, listers.Table, Walls, wallTimes, groups.WallGroups, groups.WallMembers, PeerWalls, PeerWallMembers},
 		Handlers: map[log.Kind]fsm.Handler{
-			log.BlockAdd: add, log.BlockRemove: remove, log.PrivacyPut: fsm.HandleEntry(putList), log.PrivacyDefault: fsm.HandleEntry(setDefault),
+			log.BlockAdd: fsm.HandleEntry(add), log.BlockRemove: fsm.HandleEntry(remove), log.PrivacyPut: fsm.HandleEntry(putList), log.PrivacyDefault: fsm.HandleEntry(setDefault),
 			log.WallPut: fsm.Handle(putWall), log.WallGroup: fsm.Handle(changeGroup), log.WallPeer: fsm.Handle(changePeerWalls),
 		},
 		UserDeleted:      DeleteUser,
@@ -161,16 +161,15 @@ func unblockAll(tx *fsm.Tx, name string) error {
 	return nil
 }
 
-func add(tx *fsm.Tx, e *log.Entry) error {
-	body, jids, err := decode(tx, e)
-	if err != nil {
+func add(tx *fsm.Tx, e *log.Entry, body *blockingpb.Change) error {
+	if err := checkChange(tx, e, body); err != nil {
 		return err
 	}
-	if len(jids) == 0 {
+	if len(body.Jids) == 0 {
 		return fault.New(fault.BadRequest, "blocking.add", body.User, "no address to block")
 	}
 	n := count(tx, body.User)
-	for _, j := range jids {
+	for _, j := range body.Jids {
 		key := ListKey{body.User, j}
 		origin, have := Lists.Get(tx, key)
 		if !have || origin == fromList {
@@ -184,20 +183,19 @@ func add(tx *fsm.Tx, e *log.Entry) error {
 		return fault.New(fault.TooLarge, "blocking.add", body.User, "the blocking list is full")
 	}
 	setCount(tx, body.User, n)
-	mirror(tx, body.User, jids)
+	mirror(tx, body.User, body.Jids)
 	return nil
 }
 
-func remove(tx *fsm.Tx, e *log.Entry) error {
-	body, jids, err := decode(tx, e)
-	if err != nil {
+func remove(tx *fsm.Tx, e *log.Entry, body *blockingpb.Change) error {
+	if err := checkChange(tx, e, body); err != nil {
 		return err
 	}
-	if len(jids) == 0 {
+	if len(body.Jids) == 0 {
 		return unblockAll(tx, body.User)
 	}
 	n := count(tx, body.User)
-	for _, j := range jids {
+	for _, j := range body.Jids {
 		key := ListKey{body.User, j}
 		if Lists.Has(tx, key) {
 			Lists.Delete(tx, key)
@@ -215,25 +213,21 @@ func setCount(tx *fsm.Tx, name string, n uint32) {
 
 func count(r fsm.Reader, name string) uint32 { return countTable.Value(r, name).Count }
 
-// decode checks that the user exists and that every address is in its normal form.
-func decode(tx *fsm.Tx, e *log.Entry) (*blockingpb.Change, []string, error) {
-	var body blockingpb.Change
-	if err := e.Unmarshal(&body); err != nil {
-		return nil, nil, err
-	}
+// checkChange checks that the user exists and that every address is in its normal form.
+func checkChange(tx *fsm.Tx, e *log.Entry, body *blockingpb.Change) error {
 	if !user.Exists(tx, body.User) {
-		return nil, nil, fault.New(fault.NotFound, e.Kind.String(), body.User, "no such user")
+		return fault.New(fault.NotFound, e.Kind.String(), body.User, "no such user")
 	}
 	if len(body.Jids) > maxChange {
-		return nil, nil, fault.New(fault.TooLarge, e.Kind.String(), body.User, "too many addresses at once")
+		return fault.New(fault.TooLarge, e.Kind.String(), body.User, "too many addresses at once")
 	}
 	for _, s := range body.Jids {
 		j, err := jid.Parse(s)
 		if err != nil || j.String() != s {
-			return nil, nil, fault.New(fault.BadRequest, e.Kind.String(), body.User, "malformed address")
+			return fault.New(fault.BadRequest, e.Kind.String(), body.User, "malformed address")
 		}
 	}
-	return &body, body.Jids, nil
+	return nil
 }
 
 // departUser deletes the lists of a user who has moved to a peer cluster. This cluster's walls still apply to the user.

@@ -39,16 +39,6 @@ func SetEntry(u jid.JID, xml []byte) *log.Entry {
 // Get returns a user's vCard element as it was stored.
 func Get(r fsm.Reader, u jid.JID) ([]byte, bool) { return Cards.Get(r, u.Bare().String()) }
 
-// DecodeChange tells whose vCard changed; xml is nil if it was forgotten. ok is
-// false for a change of another table.
-func DecodeChange(c fsm.Change) (u jid.JID, xml []byte, ok bool) {
-	if c.Table != Cards {
-		return jid.JID{}, nil, false
-	}
-	xml, _ = Cards.After(c)
-	return jid.MustParse(Cards.KeyOf(c)), xml, true
-}
-
 func set(tx *fsm.Tx, body *vcardpb.Set) error {
 	switch {
 	case !user.Exists(tx, body.User):

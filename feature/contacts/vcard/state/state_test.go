@@ -33,15 +33,15 @@ func TestCard(t *testing.T) {
 	if got, ok := state.Get(r.M, alice); string(got) != "<vCard/>" || !ok {
 		t.Errorf("got %q %v", got, ok)
 	}
-	if u, xml, ok := state.DecodeChange(r.Changes[0]); u != alice || string(xml) != "<vCard/>" || !ok {
-		t.Errorf("change %v %q %v", u, xml, ok)
+	if c := r.Changes[0]; c.Table != state.Cards || state.Cards.KeyOf(c) != alice.String() || string(c.After) != "<vCard/>" {
+		t.Errorf("change %s %q %q", c.Table.Name(), c.Key, c.After)
 	}
 	r.Must(state.SetEntry(alice, nil))
 	if _, ok := state.Get(r.M, alice); ok {
 		t.Error("the card is still there")
 	}
-	if u, xml, ok := state.DecodeChange(r.Changes[0]); u != alice || xml != nil || !ok {
-		t.Errorf("change %v %q %v", u, xml, ok)
+	if c := r.Changes[0]; c.Table != state.Cards || state.Cards.KeyOf(c) != alice.String() || c.After != nil {
+		t.Errorf("change %s %q %q", c.Table.Name(), c.Key, c.After)
 	}
 	r.Verify()
 }
@@ -62,8 +62,8 @@ func TestDeletedUserLeavesNoTrace(t *testing.T) {
 	}
 	r.Must(user.UpdateEntry(alice.String(), user.Update{}))
 	for _, c := range r.Changes {
-		if _, _, ok := state.DecodeChange(c); ok {
-			t.Errorf("a change of %s was taken for a card", c.Table.Name())
+		if c.Table == state.Cards {
+			t.Errorf("the card of %s has changed", c.Key)
 		}
 	}
 }

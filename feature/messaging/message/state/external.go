@@ -62,10 +62,7 @@ func FloorEntry(number uint64, at time.Time) *log.Entry {
 }
 
 // Floor returns the number that the boundary must reach.
-func Floor(r fsm.Reader) uint64 {
-	row := boundaryRows.Value(r, boundaryKey)
-	return row.Floor
-}
+func Floor(r fsm.Reader) uint64 { return boundaryRows.Value(r, boundaryKey).Floor }
 
 func move(tx *fsm.Tx, body *messagepb.Move) error {
 	at := boundaryRows.Value(tx, boundaryKey)

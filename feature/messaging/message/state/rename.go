@@ -17,6 +17,7 @@ import (
 // Numbers, times and archive IDs stay the same.
 
 var renames = fsm.NewTable[string, *messagepb.RenameRow]("message.renames", fsm.Naming(fsm.AfterPeriod, fsm.Internal)).Since(user.SinceRename) // one row
+
 const renamesKey = "last"
 
 // renameBytes bounds the stanzas that one entry rewrites, beside MaxSweep.

@@ -35,7 +35,7 @@ func Module() fsm.Module {
 		Name:        "feature/records/reports/state",
 		Tables:      []fsm.AnyTable{reports, kept, contents, mentions.Table},
 		Handlers:    map[log.Kind]fsm.Handler{log.ReportPut: fsm.Handle(put), log.ReportSave: fsm.Handle(keep), log.ReportDrop: fsm.Handle(drop)},
-		UserDeleted: forget,
+		UserDeleted: fsm.DeleteRows(reports),
 		UserRenamed: renameUser,
 	}
 }
@@ -92,13 +92,6 @@ func put(tx *fsm.Tx, body *reportspb.Put) error {
 	reports.Put(tx, key, &reportspb.Row{Reason: body.Reason, Text: body.Text, Messages: body.Messages, Time: tx.Time().UnixNano()})
 	if all := list(tx, body.Reporter); len(all) > MaxReports {
 		reports.Delete(tx, reportKey{body.Reporter, all[len(all)-1].Reported.String()})
-	}
-	return nil
-}
-
-func forget(tx *fsm.Tx, name string) error {
-	for _, r := range list(tx, name) {
-		reports.Delete(tx, reportKey{name, r.Reported.String()})
 	}
 	return nil
 }
