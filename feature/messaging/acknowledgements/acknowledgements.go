@@ -67,13 +67,13 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	}
 
 	f.rooms.Extend(rooms.Extension{
-		Namespace: nsAcknowledge,
-		Reserved:  true,
-		IQ:        f.answer,
-		Features:  features,
-		Take:      refuseTransient,
-		Complete:  f.addRequest,
-		Export:    f.export,
+		Namespace:       nsAcknowledge,
+		Reserved:        true,
+		IQ:              f.answer,
+		Features:        features,
+		RefuseTransient: refuseTransient,
+		Complete:        f.addRequest,
+		Export:          f.export,
 	})
 	reg.HandleIQ(router.Account, nsAcknowledge, "acknowledge", f.acknowledgeAtAccount)
 	reg.Watch(acks.Requests, f.requestChanged)
@@ -90,12 +90,11 @@ func features(c *router.Ctx, r rooms.Room, asker jid.JID) []string {
 
 func asks(m *rooms.Message) bool { return m.Sent.Has(nsAcknowledge, "request") }
 
-func refuseTransient(_ *router.Ctx, _ rooms.Room, m *rooms.Message, done func(error)) bool {
-	if !asks(m) || !m.IsTransient() {
-		return false
+func refuseTransient(m *rooms.Message) *stanza.Error {
+	if asks(m) {
+		return stanza.NewError(stanza.NotAcceptable, "a message that is not stored cannot request acknowledgements")
 	}
-	done(stanza.NewError(stanza.NotAcceptable, "a message that is not stored cannot request acknowledgements"))
-	return true
+	return nil
 }
 
 // addRequest gives a post its request, if the author asks for acknowledgements or corrects a message that did.

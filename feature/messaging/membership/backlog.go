@@ -175,7 +175,7 @@ func (f *Feature) watch(reg *router.Registry) {
 	on(rooms.Affiliations, func(b *backlog, ch fsm.Change) {
 		key := rooms.Affiliations.KeyOf(ch)
 		b.pairs.add(false, pair{key.Room, key.JID})
-		_, now, _ := rooms.DecodePerson(ch)
+		now := rooms.ChangedPerson(ch)
 		isDomain := !strings.Contains(key.JID, "@")
 		wallsCount := f.r.Walls() != nil || b.hadWalls.Load()
 		ownerCounts := wallsCount && max(now.Affiliation, rooms.FormerAffiliation(ch)) == rooms.Owner

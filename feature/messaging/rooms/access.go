@@ -43,7 +43,7 @@ type access struct {
 	config      *state.Config
 	affiliation state.Affiliation // effective: includes the domain's, and ownership as a service administrator
 	personal    state.Affiliation // granted to this JID itself
-	role        Role              // noRole: not an occupant
+	role        Role              // NoRole: not an occupant
 	password    string            // supplied with the request
 	locked      bool              // another user is still creating the room
 	closed      bool              // the user group that the room belongs to is gone
@@ -135,7 +135,7 @@ func (r *room) access(c *router.Ctx, who jid.JID) access {
 	} else if own := r.users[bare]; len(own) > 0 {
 		a.role = own[0].role
 	}
-	if r.f.isRemote(who) {
+	if r.f.IsFederated(who) {
 		stored, _ := state.Get(c.State(), r.jid)
 		a.outsider = !stored.Federated
 		a.invited = slices.Contains(stored.Invited, bare.String())
@@ -160,7 +160,7 @@ func (r *room) occupantAccess(o *occupant) access {
 
 // lister returns the filter for the rooms that a user finds in lists and searches.
 func (f *Feature) lister(r fsm.Reader, who jid.JID) func(*state.Room) bool {
-	remote := f.isRemote(who)
+	remote := f.IsFederated(who)
 	return func(room *state.Room) bool {
 		a := access{config: room.Config, affiliation: state.None, outsider: remote && !room.Federated}
 		if a.outsider {
@@ -171,11 +171,8 @@ func (f *Feature) lister(r fsm.Reader, who jid.JID) func(*state.Room) bool {
 	}
 }
 
-// IsFederated is isRemote for other features.
-func (f *Feature) IsFederated(who jid.JID) bool { return f.isRemote(who) }
-
-// isRemote reports whether a JID belongs to a federated domain. External components and peer clusters count as local.
-func (f *Feature) isRemote(who jid.JID) bool {
+// IsFederated reports whether a JID belongs to a federated domain. External components and peer clusters count as local.
+func (f *Feature) IsFederated(who jid.JID) bool {
 	to := f.r.Resolve(who)
 	return to.Class != router.LocalJID && to.Class != router.ServiceJID && to.Transport != router.PeerTransport && f.components.Component(who.Domain) == ""
 }

@@ -229,11 +229,8 @@ func (r *room) setRole(c *router.Ctx, o *occupant, as Role, reason, actor string
 
 // personChanged follows the log: somebody became something else to a room.
 func (f *Feature) personChanged(ch fsm.Change) {
-	where, p, ok := state.DecodePerson(ch)
-	if !ok {
-		return
-	}
-	was := state.FormerAffiliation(ch)
+	where := jid.MustParse(state.Affiliations.KeyOf(ch).Room)
+	p, was := state.ChangedPerson(ch), state.FormerAffiliation(ch)
 	f.r.Active(where, func(c *router.Ctx) {
 		f.room(c).reserved = nil
 		f.in(c, func(c *router.Ctx, r *room) { r.personChanged(c, p, was) })
@@ -286,10 +283,7 @@ func (r *room) announceAffiliation(c *router.Ctx, p state.Person) {
 
 // roomChanged follows the log: a room is set up differently, or is no more.
 func (f *Feature) roomChanged(ch fsm.Change) {
-	where, gone, ok := state.DecodeChange(ch)
-	if !ok {
-		return
-	}
+	where, gone := jid.MustParse(state.Rooms.KeyOf(ch)), ch.After == nil
 	f.r.Active(where, func(c *router.Ctx) {
 		f.in(c, func(c *router.Ctx, r *room) {
 			if gone {

@@ -16,7 +16,7 @@ import (
 // invitesPartner returns the local room to which a message directly invites a federated user (XEP-0249).
 func (f *Feature) invitesPartner(p *stanza.Packet) (jid.JID, bool) {
 	x, ok := p.Child(nsConference, "x")
-	if !ok || p.IsError() || p.Type == stanza.TypeGroupchat || p.To.Local == "" || !f.isRemote(p.To) {
+	if !ok || p.IsError() || p.Type == stanza.TypeGroupchat || p.To.Local == "" || !f.IsFederated(p.To) {
 		return jid.JID{}, false
 	}
 

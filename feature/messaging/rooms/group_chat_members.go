@@ -46,7 +46,7 @@ func (r *room) members(c *router.Ctx) (all []jid.JID) {
 
 // memberName returns the JID if the member or a reader is federated, because those get no display names.
 func (r *room) memberName(c *router.Ctx, who jid.JID, readers ...jid.JID) string {
-	if r.f.isRemote(who) || slices.ContainsFunc(readers, r.f.isRemote) {
+	if r.f.IsFederated(who) || slices.ContainsFunc(readers, r.f.IsFederated) {
 		return who.String()
 	}
 	return cmp.Or(state.DisplayName(c.State(), who.String()), jid.Unescape(who.Local))

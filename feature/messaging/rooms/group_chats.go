@@ -83,7 +83,7 @@ func (r *room) mayCreate(c *router.Ctx, who jid.JID) *stanza.Error {
 
 // mayConfigure refuses to make a group chat an ordinary room for a user who may not create one.
 func (r *room) mayConfigure(c *router.Ctx, who jid.JID, cfg *state.Config) *stanza.Error {
-	if r.isGroupChat(c) && !state.IsGroupChatConfig(cfg) && (r.f.isRemote(who) || !r.f.createsRooms(c, who)) {
+	if r.isGroupChat(c) && !state.IsGroupChatConfig(cfg) && (r.f.IsFederated(who) || !r.f.createsRooms(c, who)) {
 		return stanza.NewError(stanza.NotAllowed, "naming or opening a group chat makes it a room, and only administrators may create rooms")
 	}
 	return nil

@@ -20,7 +20,7 @@ const maxListedIDs = 250
 // Federated users get none, and an ethical wall hides the names behind it.
 func (r *room) nameWriter(c *router.Ctx, iq *stanza.Packet) func(b *stanza.Builder, member string) {
 	payload, _ := iq.Payload()
-	if iq.Element(payload).Find(nsNick, "nick") == nil || r.f.isRemote(iq.From) {
+	if iq.Element(payload).Find(nsNick, "nick") == nil || r.f.IsFederated(iq.From) {
 		return func(*stanza.Builder, string) {}
 	}
 

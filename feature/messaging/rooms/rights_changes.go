@@ -110,7 +110,7 @@ func (r *room) review(c *router.Ctx, o *occupant, reason string) {
 	switch {
 	case o.is == state.Outcast:
 		r.expel(c, o, event{codes: []int{isBanned}, reason: reason})
-	case !a.may(ToStay), borrowed && !a.may(ToJoin):
+	case !a.may(ToStay), borrowed && !a.may(ToJoin): // a service administrator was not asked for the password
 		r.expel(c, o, event{codes: []int{lostRight}})
 	case o.is != was:
 		if o.is >= state.Admin || was >= state.Admin || o.role == Visitor && o.is > was {

@@ -42,3 +42,14 @@ func (r *room) reviewVoice(c *router.Ctx, o *occupant) {
 		r.setRole(c, o, due, "", "")
 	}
 }
+
+// ReviewVoice gives a user's occupants in this node's rooms with a Voice the role that follows from it. It does not wait.
+func (f *Feature) ReviewVoice(who jid.JID) {
+	f.eachJoined(who, func(c *router.Ctx, r *room) {
+		for _, o := range r.users[who] {
+			if r.voiceRule() != nil {
+				r.reviewVoice(c, o)
+			}
+		}
+	})
+}

@@ -234,7 +234,6 @@ func All(r fsm.Reader) iter.Seq[Request] {
 }
 
 func readerOf(occupant string, row *pb.Reader) Reader {
-
 	out := Reader{Occupant: occupant, JID: row.Jid}
 	if row.Acknowledged != 0 {
 		out.Acknowledged = time.Unix(0, row.Acknowledged).UTC()

@@ -41,7 +41,7 @@ type conversation struct {
 }
 
 func (f *Feature) conversation(c *router.Ctx) *conversation {
-	return router.Value(c.Actor, f, func() *conversation { return new(conversation) })
+	return router.Value(c.Actor, f, func() *conversation { return &conversation{invited: map[jid.JID]bool{}} })
 }
 
 // Feature extends rooms with conversations.
@@ -242,9 +242,6 @@ func (f *Feature) inviteIfAbsent(c *router.Ctx, r rooms.Room, who jid.JID) {
 		return
 	}
 
-	if talk.invited == nil {
-		talk.invited = map[jid.JID]bool{}
-	}
 	talk.invited[who] = true
 	f.invite(c, r, who)
 }
@@ -306,7 +303,7 @@ func (f *Feature) takeDone(c *router.Ctx, request string, reply func(rpc.None, e
 		case f.conversation(c).asking > 0 || f.WaitIn(r.JID).last > read.Number:
 			reply(rpc.None{}, state.ErrNewQuestion.New(r.JID.String()))
 		default:
-			f.conversation(c).invited = nil
+			clear(f.conversation(c).invited)
 			last := message.Last(c.Messages())
 			c.Propose(func(_ *router.Ctx, res fsm.Result) { reply(rpc.None{}, res.Err) }, state.DoneEntry(r.JID, holder, have.Revision, last))
 		}

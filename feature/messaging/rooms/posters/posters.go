@@ -85,8 +85,7 @@ func features(_ *router.Ctx, r rooms.Room, _ jid.JID) []string {
 // groupMemberChanged follows the user groups of posters.
 func (f *Feature) groupMemberChanged(ch fsm.Change) {
 	if _, name, changesRights := groups.DecodeMember(ch); changesRights {
-		who := jid.MustParse(name)
-		f.rooms.EachJoined(who, func(c *router.Ctx, r rooms.Room) { r.ReviewVoice(c, who) })
+		f.rooms.ReviewVoice(jid.MustParse(name))
 	}
 }
 

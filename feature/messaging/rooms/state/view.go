@@ -73,14 +73,6 @@ func Affiliated(r fsm.Reader, who jid.JID) (all []Room) {
 	return all
 }
 
-// DecodeChange tells which room a change is about, and whether its row is gone; ok is false for a change of another table.
-func DecodeChange(c fsm.Change) (room jid.JID, gone, ok bool) {
-	if c.Table != Rooms {
-		return jid.JID{}, false, false
-	}
-	return jid.MustParse(Rooms.KeyOf(c)), c.After == nil, true
-}
-
 // Persistent returns how many persistent rooms there are.
 func Persistent(r fsm.Reader) int { return int(counts.Value(r, persistentCount).Count) }
 
@@ -144,16 +136,12 @@ func FormerAffiliation(c fsm.Change) Affiliation {
 	return None
 }
 
-// DecodePerson returns who became something else to which room; ok is false for a change of another table.
-func DecodePerson(c fsm.Change) (room jid.JID, p Person, ok bool) {
-	if c.Table != Affiliations {
-		return jid.JID{}, Person{}, false
-	}
-	key := Affiliations.KeyOf(c)
+// ChangedPerson returns a JID's affiliation after a change of the table Affiliations.
+func ChangedPerson(c fsm.Change) Person {
 	if a, ok := Affiliations.After(c); ok {
-		return jid.MustParse(key.Room), person(a), true
+		return person(a)
 	}
-	return jid.MustParse(key.Room), Person{JID: key.JID, Affiliation: None}, true
+	return Person{JID: Affiliations.KeyOf(c).JID, Affiliation: None}
 }
 
 // Ownership reports whether a persistent room exists, and whether a user is one of its owners. Both are bare JIDs.
