@@ -13,28 +13,31 @@ type Range[K, V any] struct {
 }
 
 // Range selects the rows whose keys begin with the given string fields, or all rows.
-func (t *Table[K, V]) Range(r Reader, leading ...string) Range[K, V] {
+//
+// It and the next three methods are generic so that the compiler builds a Range only where one is used, and not in every
+// package that names the table.
+func (t *Table[K, V]) Range[R Reader](r R, leading ...string) Range[K, V] {
 	return Range[K, V]{t, newSpan(r, t.s, leading)}
 }
 
 // All is short for Range(r, leading...).All().
-func (t *Table[K, V]) All(r Reader, leading ...string) iter.Seq2[K, V] {
+func (t *Table[K, V]) All[R Reader](r R, leading ...string) iter.Seq2[K, V] {
 	return t.Range(r, leading...).All()
 }
 
 // Keys is short for Range(r, leading...).Keys().
-func (t *Table[K, V]) Keys(r Reader, leading ...string) iter.Seq[K] {
+func (t *Table[K, V]) Keys[R Reader](r R, leading ...string) iter.Seq[K] {
 	return t.Range(r, leading...).Keys()
 }
 
 // Values is short for Range(r, leading...).Values().
-func (t *Table[K, V]) Values(r Reader, leading ...string) iter.Seq[V] {
+func (t *Table[K, V]) Values[R Reader](r R, leading ...string) iter.Seq[V] {
 	return t.Range(r, leading...).Values()
 }
 
 // DeleteAll deletes the rows of Range(tx, leading...), and returns their number.
 func (t *Table[K, V]) DeleteAll(tx *Tx, leading ...string) int {
-	return t.Range(tx, leading...).Delete(tx)
+	return newSpan(tx, t.s, leading).count(tx)
 }
 
 // Under narrows the range to the keys whose next fields are those of a value, such as a number.
