@@ -44,7 +44,7 @@ func benchModule(inserts bool) fsm.Module {
 }
 
 // BenchmarkApply applies records of 64 entries to an on-disk store, as the message log does. The variants are: with
-// idempotency keys, without, and without keys using Tx.Insert. The metric to compare is ns/entry.
+// idempotency keys, without, and without keys using Table.Insert. The metric to compare is ns/entry.
 func BenchmarkApply(b *testing.B) {
 	for _, name := range []string{"keyed", "keyless", "keyless-inserts"} {
 		b.Run(name, func(b *testing.B) {

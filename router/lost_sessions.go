@@ -18,7 +18,7 @@ func (r *Router) Lapsed(node uint32, incarnation uint64) bool {
 	return !member || r.presenceStore.GraceOver(node, incarnation)
 }
 
-// MayResume reports, in an OnUnbind handler, that the session is lost but has not lapsed. OnLapse follows unless it resumes.
+// MayResume reports, in an OnUnbind handler, that the session is lost but has not lapsed. Parts.Lapsed follows unless it resumes.
 func (c *Ctx) MayResume() bool { return c.mayResume(c.Session) }
 
 func (a *Actor) mayResume(at *Attached) bool {
