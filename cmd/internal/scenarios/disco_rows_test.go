@@ -84,12 +84,12 @@ func readFiles(t *testing.T, pattern string) map[string]string {
 	return all
 }
 
-// glob returns the files that match a pattern, in which "**" stands for one or two folders.
+// glob returns the files that match a pattern, in which "**" stands for one to four folders.
 func glob(t *testing.T, pattern string) []string {
 	t.Helper()
 	names, err := filepath.Glob(strings.Replace(pattern, "**", "*", 1))
-	if strings.Contains(pattern, "**") {
-		deeper, _ := filepath.Glob(strings.Replace(pattern, "**", "*/*", 1))
+	for depth := 1; depth < 4 && strings.Contains(pattern, "**"); depth++ {
+		deeper, _ := filepath.Glob(strings.Replace(pattern, "**", "*"+strings.Repeat("/*", depth), 1))
 		names = append(names, deeper...)
 	}
 	if err != nil || len(names) == 0 {

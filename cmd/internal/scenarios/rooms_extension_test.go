@@ -1,6 +1,7 @@
 package scenarios_test
 
 import (
+	"crypto/rand"
 	"slices"
 	"strings"
 	"testing"
@@ -26,7 +27,7 @@ func gavel(delivered *int, onDestroy *log.Entry) rooms.Extension {
 			}
 
 			body := stanza.NewBuilder("").TextElement("body", "", "Order!").Bytes()
-			r.Notice(c, iq.From.Bare(), iq.ID, body, func(err error) { r.ReplyWith(iq, stanza.NewBuilder(""))(c, err) })
+			r.Notice(c, iq.From.Bare(), rand.Text(), body, func(err error) { r.ReplyWith(iq, stanza.NewBuilder(""))(c, err) })
 		},
 		RefuseMessage: func(_ *router.Ctx, _ rooms.Room, _ rooms.Occupant, p *stanza.Packet) *stanza.Error {
 			if strings.Contains(string(p.Inner), "!!") {
