@@ -109,7 +109,7 @@ func (r *fedRun) request(c *fedConn, req *sip.Request, frame []byte) {
 		defer r.count.busy.Add(-1)
 		var text []byte
 		r.guard(func() {
-			text = r.dispatch(req, sipdomain.Forwarded{frame, pair.user, pair.remote, c.contact(), c.from.String()}, true)
+			text = r.dispatch(req, sipdomain.Forwarded{Frame: frame, User: pair.user, Remote: pair.remote, Contact: c.contact(), Source: c.from.String()}, true)
 		})
 		if text == nil {
 			text = []byte(wire.Respond(req, sip.StatusInternalServerError, "Internal Server Error").String())
