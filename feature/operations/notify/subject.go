@@ -7,35 +7,65 @@ import (
 	"muster/monitor"
 )
 
-// subjectOf names the worst state in which an email's events leave an alarm: active before cleared, then critical, then
-// the latest. It also names a critical alarm that has come and gone, unless one is active.
+// subjectOf names the worst alarm that an email's events leave active and the worst that they end, and counts the
+// others. A critical alarm's end comes before a warning, because mail programs cut long subjects off.
 func subjectOf(all []Message) string {
 	if len(all) == 1 {
 		return all[0].title()
 	}
 
-	const isCritical, isActive = 1, 2
-	worst, highest, passed := all[0], 0, ""
+	var active, ended outcome
 	for i, m := range all {
-		rank := 0
-		if m.Severity == string(monitor.Critical) {
-			rank += isCritical
-		}
-		if m.State == raised {
-			rank += isActive
-		}
-
-		clears := func(later Message) bool { return later.Name == m.Name && later.State == cleared }
-		switch ended := slices.ContainsFunc(all[i+1:], clears); {
-		case ended && rank == isActive+isCritical:
-			passed = m.Name
-		case !ended && rank >= highest:
-			worst, highest = m, rank
+		sameAlarm := func(other Message) bool { return other.Name == m.Name }
+		switch {
+		case slices.ContainsFunc(all[i+1:], sameAlarm): // an alarm's last event counts
+		case m.State == raised:
+			active.add(m.Name, isCritical(m))
+		default:
+			ended.add(m.Name, slices.ContainsFunc(all, func(e Message) bool { return sameAlarm(e) && isCritical(e) }))
 		}
 	}
 
-	if passed != "" && highest < isActive+isCritical {
-		return fmt.Sprintf("%s (%d alarm changes; %s was critical)", worst.title(), len(all), passed)
+	activeText := string(monitor.Warning) + ": " + active.worst + active.others()
+	if active.critical {
+		activeText = string(monitor.Critical) + ": " + active.worst + active.others()
 	}
-	return fmt.Sprintf("%s (worst of %d alarm changes)", worst.title(), len(all))
+	endedText := cleared + ": " + ended.worst + ended.others()
+	if ended.critical {
+		endedText = cleared + ": " + ended.worst + " (was critical)" + ended.others()
+	}
+
+	prefix := all[0].Cluster + ": "
+	switch {
+	case ended.count == 0:
+		return prefix + activeText
+	case active.count == 0:
+		return prefix + endedText
+	case ended.critical && !active.critical:
+		return prefix + endedText + "; " + activeText
+	}
+	return prefix + activeText + "; " + endedText
+}
+
+func isCritical(m Message) bool { return m.Severity == string(monitor.Critical) }
+
+// outcome sums up the alarms that an email leaves in one state.
+type outcome struct {
+	count    int
+	worst    string // a critical alarm if there is one; of equals, the latest
+	critical bool
+}
+
+func (o *outcome) add(name string, critical bool) {
+	o.count++
+	if critical || !o.critical {
+		o.worst, o.critical = name, critical
+	}
+}
+
+func (o *outcome) others() string {
+	if o.count < 2 {
+		return ""
+	}
+	return fmt.Sprintf(" and %d more", o.count-1)
 }
