@@ -9,5 +9,6 @@ var (
 	EncryptionPolicy = gate(11, "While compliance.enabled is on, end-to-end encrypted messages are rejected and OMEMO keys are not served, unless compliance.allow_encryption is set.")
 
 	MembershipPeriods = gate(11, "The times at which users join and leave groups are stored, so that a room message stays on the side of an ethical wall on which it was written.")
+	JoinRebalancing   = gate(11, "In balanced mode, a node that joins gets its share of users, except those who are assigned to a named node from now on.")
 	RestoredDetails   = gate(11, "A user who is restored under another JID keeps the title, department and phone numbers.")
 )

@@ -81,6 +81,11 @@ func (n *HANode) isHealthy() bool {
 	return n.ServiceFailure == "" && !n.Behind && !n.HealthySince.IsZero()
 }
 
+// Steady reports whether every node is up, healthy and serves its own users, so that each can take more.
+func (f HAFacts) Steady() bool {
+	return !slices.ContainsFunc(f.Nodes, func(n HANode) bool { return !n.Up || n.Failover != nil || !n.isHealthy() })
+}
+
 // failOver plans to move the users of node n to their backup nodes.
 //
 // A healthy backup node cannot take them while its own users are failed over to n. If no other backup node is

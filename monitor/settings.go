@@ -27,5 +27,5 @@ var (
 	FallbackRate = config.Int("ha.fallback_rate", 500, 1, 100_000, config.Cluster,
 		"Rate at which users move back to their home node after a failover, in users per second.")
 	RebalanceRate = config.Int("assign.rebalance_rate", 100, 1, 10_000, config.Cluster,
-		"Rate at which muster assign rebalance moves users, in users per second.")
+		"Rate at which muster assign rebalance or a node's join moves users, in users per second.")
 )

@@ -47,7 +47,7 @@ func (c *restoreCmd) Run(a *app) error {
 			"     overwrites nothing in S3, SFTP, CUCM or PostgreSQL, and writes no scheduled backups. With postgresql.blocking,\n"+
 			"     it rejects all messages. Do not confirm a trial restore. If the cluster has peers, confirming\n"+
 			"     connects it to them, and they then refuse the original.\n"+
-			"  3. When all nodes have joined, run muster assign rebalance, because all users are on this node.\n"+
+			"  3. In balanced mode, each node that joins gets its share of users. Otherwise, run muster assign rebalance.\n"+
 			"  4. Point DNS to the new nodes (muster domain list --dns), and install a certificate with their names.\n", a.config)
 		return nil
 	})

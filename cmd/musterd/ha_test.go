@@ -240,3 +240,43 @@ func TestRebalanceInTheBackground(t *testing.T) {
 		})
 	})
 }
+
+// TestJoiningNodeGetsItsShare loses every process right after a join. The users still move, slowly, and only once the
+// new node can serve them.
+func TestJoiningNodeGetsItsShare(t *testing.T) {
+	slow.Test(t)
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := nodetest.StartCluster(t, 3, nodetest.ClusterOptions{Open: simNode, Seed: 7})
+		c.Must(config.SetEntry("assign.rebalance_rate", "5", 0))
+		var names []string
+		for i := range 120 {
+			names = append(names, fmt.Sprint("u", i))
+		}
+		c.CreateUsers(names...)
+
+		c.Join()
+		c.KillAll()
+		joined := c.Host("n4")
+		for _, h := range c.Hosts()[:3] {
+			h.Start()
+		}
+		c.Until("three nodes serve", time.Minute, func() bool { return len(c.Ready()) == 3 })
+		state := c.Host("n1").Node().State()
+		share := func() int { return cluster.Counts(state)[joined.ID] }
+		time.Sleep(time.Minute)
+
+		joined.Start()
+		c.Until("the first user moves", 5*time.Minute, func() bool { return share() > 0 })
+		if !joined.Ready() {
+			t.Errorf("%d users have moved to a node that is not ready", share())
+		}
+		if took := c.Until("its share", time.Minute, func() bool { return share() == 30 }); took < 4*time.Second {
+			t.Errorf("30 users moved in %v", took)
+		}
+		c.Until("the order is done", 5*time.Second, func() bool {
+			_, ordered := cluster.BalanceRequested(state)
+			return !ordered
+		})
+	})
+}

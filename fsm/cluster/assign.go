@@ -15,7 +15,7 @@ import (
 // within the entry that creates the user.
 func AssignNew(tx *fsm.Tx, user string) {
 	AssignmentTable.Put(tx, user, &clusterpb.AssignmentRow{Revision: tx.Index()})
-	addCounts(tx, 0, 1, 0)
+	addCounts(tx, 0, asHome, 1)
 	if Mode(tx) != Manual {
 		assignHome(tx, user, chooseHome(tx))
 	}
@@ -33,61 +33,82 @@ func Unassign(tx *fsm.Tx, user string) {
 // MoveAssignment gives a renamed user's home and backup node to the new JID.
 func MoveAssignment(tx *fsm.Tx, from, to string) {
 	if a, ok := assignment(tx, from); ok {
-		addCounts(tx, 0, 1, 0) // updateIndexes will decrement the number of unassigned users (node 0), so increment it first
+		addCounts(tx, 0, asHome, 1) // updateIndexes will decrement the number of unassigned users (node 0), so increment it first
 		updateIndexes(tx, to, Assignment{}, a, true)
-		AssignmentTable.Put(tx, to, &clusterpb.AssignmentRow{Home: a.Home, Backup: a.Backup, Revision: tx.Index()})
+		AssignmentTable.Put(tx, to, &clusterpb.AssignmentRow{Home: a.Home, Backup: a.Backup, Revision: tx.Index(), Pinned: a.Pinned})
 		Unassign(tx, from)
 	}
 }
 
 // assignHome sets a user's home node. Node ID 0 leaves the user unassigned. The user keeps the current backup node if
-// it still qualifies, and otherwise gets a new one. Nothing is written if both nodes stay the same.
+// it still qualifies, and otherwise gets a new one. A pin ends when the home node changes.
 func assignHome(tx *fsm.Tx, user string, home uint32) {
-	old, ok := assignment(tx, user)
-	if !ok {
-		return
+	if old, ok := assignment(tx, user); ok {
+		reassign(tx, user, old, home, old.Pinned && home == old.Home)
 	}
-	next := Assignment{Home: home, Revision: tx.Index()}
+}
+
+// reassign writes only what changes. A pin alone leaves the revision, because the same node goes on serving the user.
+func reassign(tx *fsm.Tx, user string, old Assignment, home uint32, pinned bool) {
+	next := old
+	next.Home, next.Backup, next.Pinned = home, 0, pinned
 	if home != 0 {
 		next.Backup = backupFor(tx, home, old.Backup)
 	}
-	if next.Home == old.Home && next.Backup == old.Backup {
+	if next == old {
 		return
 	}
+
+	if next.Home != old.Home || next.Backup != old.Backup {
+		next.Revision = tx.Index()
+	}
 	updateIndexes(tx, user, old, next, true)
-	AssignmentTable.Put(tx, user, &clusterpb.AssignmentRow{Home: next.Home, Backup: next.Backup, Revision: next.Revision})
+	AssignmentTable.Put(tx, user, &clusterpb.AssignmentRow{Home: home, Backup: next.Backup, Revision: next.Revision, Pinned: pinned})
+}
+
+func (a Assignment) homeRole() byte {
+	if a.Pinned {
+		return asPinnedHome
+	}
+	return asHome
 }
 
 // updateIndexes updates each node's user count and user list after a user's home or backup node has changed. Pass false
 // as the last argument if the user's assignment is being deleted.
 func updateIndexes(tx *fsm.Tx, user string, old, next Assignment, stays bool) {
-	addCounts(tx, old.Home, -1, 0)
+	addCounts(tx, old.Home, old.homeRole(), -1)
 	if old.Home != 0 {
-		usersByNodeTable.Delete(tx, nodeUser{'h', old.Home, user})
+		usersByNodeTable.Delete(tx, nodeUser{old.homeRole(), old.Home, user})
 	}
 	if old.Backup != 0 {
-		addCounts(tx, old.Backup, 0, -1)
-		usersByNodeTable.Delete(tx, nodeUser{'b', old.Backup, user})
+		addCounts(tx, old.Backup, asBackup, -1)
+		usersByNodeTable.Delete(tx, nodeUser{asBackup, old.Backup, user})
 	}
 	if !stays {
 		return
 	}
-	addCounts(tx, next.Home, 1, 0)
+	addCounts(tx, next.Home, next.homeRole(), 1)
 	if next.Home != 0 {
-		usersByNodeTable.Add(tx, nodeUser{'h', next.Home, user})
+		usersByNodeTable.Add(tx, nodeUser{next.homeRole(), next.Home, user})
 	}
 	if next.Backup != 0 {
-		addCounts(tx, next.Backup, 0, 1)
-		usersByNodeTable.Add(tx, nodeUser{'b', next.Backup, user})
+		addCounts(tx, next.Backup, asBackup, 1)
+		usersByNodeTable.Add(tx, nodeUser{asBackup, next.Backup, user})
 	}
 }
 
-// addCounts adjusts a node's two counters: the users who have it as their home node, and those who have it as their
-// backup node. It deletes the counters' row if both become zero.
-func addCounts(tx *fsm.Tx, node uint32, homes, backups int64) {
+// addCounts adjusts the number of users who have a node in the given role. It deletes the row of a node without users.
+func addCounts(tx *fsm.Tx, node uint32, role byte, users int64) {
 	row := countTable.Value(tx, node)
-	row.Homes += uint64(homes)
-	row.Backups += uint64(backups)
+	switch role {
+	case asHome:
+		row.Homes += uint64(users)
+	case asPinnedHome:
+		row.Homes += uint64(users)
+		row.Pinned += uint64(users)
+	case asBackup:
+		row.Backups += uint64(users)
+	}
 	countTable.PutOrDelete(tx, node, row, row.Homes != 0 || row.Backups != 0)
 }
 
@@ -272,6 +293,9 @@ func setMode(tx *fsm.Tx, body *clusterpb.Mode) error {
 		return fault.New(fault.NotAcceptable, "assign.mode", body.Mode, "the modes are balanced, manual and active-standby")
 	}
 	row.Mode = body.Mode
+	if body.Mode != Balanced && row.Balance.GetAutomatic() {
+		row.Balance = nil
+	}
 	InfoTable.Put(tx, fsm.None{}, row)
 	return nil
 }
@@ -286,7 +310,8 @@ func assignUsers(tx *fsm.Tx, body *clusterpb.Assign) error {
 		}
 	}
 	for _, user := range body.Users {
-		if _, ok := assignment(tx, user); !ok {
+		old, ok := assignment(tx, user)
+		if !ok {
 			return fault.New(fault.NotFound, "assign.users", user, "no such user")
 		}
 		home := body.Node
@@ -298,15 +323,23 @@ func assignUsers(tx *fsm.Tx, body *clusterpb.Assign) error {
 		if body.Unassign {
 			home = 0
 		}
-		assignHome(tx, user, home)
+		named := body.Node != 0 && !body.Unassign
+		reassign(tx, user, old, home, named && tx.Version() >= log.JoinRebalancing)
 	}
 	return nil
 }
+
+var errNodeNotUp = fault.Declare("assign.node-not-up", fault.Stale, "a node is not running; rebalancing continues when it has started")
 
 func rebalance(tx *fsm.Tx, body *clusterpb.Rebalance) error {
 	if body.Most == 0 || body.Most > MaxAssign {
 		return fault.New(fault.BadRequest, "assign.rebalance", "", "move 1 to 10000 users at a time")
 	}
+	isDown := func(n Node) bool { return !n.Up }
+	if InfoTable.Value(tx, fsm.None{}).Balance.GetAutomatic() && slices.ContainsFunc(Nodes(tx), isDown) {
+		return errNodeNotUp.New("") // the leader proposed this step before it saw the join
+	}
+
 	plan := newPlan(tx, int(body.Most))
 	moved := 0
 	for ; moved < int(body.Most); moved++ {
@@ -339,8 +372,11 @@ func BalanceRequested(r fsm.Reader) (Balance, bool) {
 	return Balance{time.Unix(0, row.Balance.Since).UTC(), row.Balance.By}, true
 }
 
-// Unbalanced returns how many users a rebalancing would move now.
-func Unbalanced(r fsm.Reader) int {
+// Unbalanced returns how many users a rebalancing would move now. Pinned users count only during one that an
+// administrator has requested.
+func Unbalanced(r fsm.Reader) int { return keptMoves.Get(r) }
+
+func countMoves(r fsm.Reader) int {
 	p, moves := newPlan(r, 0), 0
 	for {
 		from, into := p.pick()
@@ -358,8 +394,8 @@ func requestBalance(tx *fsm.Tx, e *log.Entry, body *clusterpb.Balance) error {
 	if !ok {
 		return noCluster("assign.balance")
 	}
-	if body.Stop == (row.Balance == nil) {
-		return nil // nothing to do: the entry stops a rebalancing that is not running, or starts one that already is
+	if body.Stop == (row.Balance == nil) && !row.Balance.GetAutomatic() {
+		return nil // nothing to do: the entry stops a rebalancing that is not running, or repeats an administrator's request
 	}
 	row.Balance = nil
 	if !body.Stop {
@@ -367,6 +403,18 @@ func requestBalance(tx *fsm.Tx, e *log.Entry, body *clusterpb.Balance) error {
 	}
 	InfoTable.Put(tx, fsm.None{}, row)
 	return nil
+}
+
+// orderShare requests a rebalancing for a node that has just joined. As a part of the join, the request survives any
+// failure and is never repeated, so an administrator can stop it for good.
+func orderShare(tx *fsm.Tx, by string) {
+	row := InfoTable.Value(tx, fsm.None{})
+	if tx.Version() < log.JoinRebalancing || Mode(tx) != Balanced || row.Balance != nil || Unbalanced(tx) == 0 {
+		return
+	}
+
+	row.Balance = &clusterpb.BalanceRow{Since: tx.Time().UnixNano(), By: by, Automatic: true}
+	InfoTable.Put(tx, fsm.None{}, row)
 }
 
 // endBalance clears the rebalancing request once no user is left to move.
@@ -390,6 +438,7 @@ type plan struct {
 type load struct {
 	id       uint32
 	homes    int
+	fixed    int  // how many of homes must stay
 	eligible bool // whether the node can be a home node in the current assignment mode
 }
 
@@ -402,8 +451,16 @@ func newPlan(r fsm.Reader, most int) *plan {
 			eligible[id] = true
 		}
 	}
+
+	order := InfoTable.Value(r, fsm.None{}).Balance
+	keepPins := order == nil || order.Automatic // nil: a step that was on its way when the rebalancing was stopped
 	for _, n := range Nodes(r) {
-		p.nodes = append(p.nodes, load{n.ID, int(countTable.Value(r, n.ID).Homes), eligible[n.ID]})
+		count := countTable.Value(r, n.ID)
+		l := load{id: n.ID, homes: int(count.Homes), eligible: eligible[n.ID]}
+		if keepPins {
+			l.fixed = int(count.Pinned)
+		}
+		p.nodes = append(p.nodes, l)
 	}
 	return p
 }
@@ -428,7 +485,7 @@ func (p *plan) next() (user string, to uint32, ok bool) {
 func (p *plan) pick() (from, into *load) {
 	for i := range p.nodes {
 		n := &p.nodes[i]
-		if n.homes > 0 && (from == nil || from.eligible && !n.eligible || from.eligible == n.eligible && n.homes > from.homes) {
+		if n.homes > n.fixed && (from == nil || from.eligible && !n.eligible || from.eligible == n.eligible && n.homes > from.homes) {
 			from = n
 		}
 		if n.eligible && (into == nil || n.homes < into.homes) {

@@ -65,8 +65,15 @@ var (
 	OverrideTable    = fsm.NewTable[uint32, *clusterpb.OverrideRow]("cluster.overrides", fsm.Impersonal) // overrides of the startup checks
 )
 
+// What a node is to a user. Pinned users are listed apart, so that a rebalancing does not read past them at every step.
+const (
+	asHome       = 'h'
+	asPinnedHome = 'p'
+	asBackup     = 'b'
+)
+
 type nodeUser struct {
-	Role byte // 'h' for the user's home node, 'b' for the backup node
+	Role byte // asHome, asPinnedHome or asBackup
 	Node uint32
 	User string
 }
@@ -163,6 +170,7 @@ type Assignment struct {
 	Backup   uint32 // ID of the backup node; 0 if there is none
 	Revision uint64 // log index of the assignment's last change
 	Slot     uint8  // hash of the user's JID, used to move users in batches during fallback; see Slot
+	Pinned   bool   // whether an administrator or CUCM named the home node, so that no automatic rebalancing changes it
 }
 
 // Home identifies the node that currently serves a user, or a service such as a MUC room. That node runs the actor: the
@@ -180,6 +188,7 @@ var (
 	keptGroups  = fsm.NewMemo(readGroups)
 	keptCounts  = fsm.NewMemo(readCounts)
 	keptHistory = fsm.NewMemo(readHistory)
+	keptMoves   = fsm.NewMemo(countMoves)
 )
 
 // Get returns the cluster's identity, or false if the cluster has not been initialized yet.
@@ -351,16 +360,20 @@ func readCounts(r fsm.Reader) map[uint32]int {
 	return out
 }
 
-// HomeOf calls fn for each user with the given home node, in JID order, until fn returns false.
-func HomeOf(r fsm.Reader, node uint32, fn func(user string) bool) { usersOf(r, 'h', node, fn) }
+// HomeOf calls fn for each user with the given home node until fn returns false: in JID order, but pinned users last.
+func HomeOf(r fsm.Reader, node uint32, fn func(user string) bool) {
+	usersOf(r, node, fn, asHome, asPinnedHome)
+}
 
 // BackupOf calls fn for each user with the given backup node, in JID order, until fn returns false.
-func BackupOf(r fsm.Reader, node uint32, fn func(user string) bool) { usersOf(r, 'b', node, fn) }
+func BackupOf(r fsm.Reader, node uint32, fn func(user string) bool) { usersOf(r, node, fn, asBackup) }
 
-func usersOf(r fsm.Reader, role byte, node uint32, fn func(user string) bool) {
-	for key := range usersByNodeTable.Range(r).Under(role).Under(node).Keys() {
-		if !fn(key.User) {
-			return
+func usersOf(r fsm.Reader, node uint32, fn func(user string) bool, roles ...byte) {
+	for _, role := range roles {
+		for key := range usersByNodeTable.Range(r).Under(role).Under(node).Keys() {
+			if !fn(key.User) {
+				return
+			}
 		}
 	}
 }
@@ -433,7 +446,7 @@ func assignment(r fsm.Reader, user string) (Assignment, bool) {
 }
 
 func decodeAssignment(user string, row *clusterpb.AssignmentRow) Assignment {
-	return Assignment{row.Home, row.Backup, row.Revision, Slot(user)}
+	return Assignment{row.Home, row.Backup, row.Revision, Slot(user), row.Pinned}
 }
 
 func decodeGroup(name string, row *clusterpb.GroupRow) Group { return Group{name, row.Nodes, row.Ha} }

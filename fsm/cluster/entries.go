@@ -136,7 +136,7 @@ func ModeEntry(mode string) *log.Entry {
 
 // AssignEntry returns the log entry that sets the home node of the given users. If the node ID is 0, the cluster picks
 // a node for each user according to its assignment mode. In Manual mode it picks lightly loaded nodes, as in Balanced
-// mode.
+// mode. Naming a node pins the users to it (Assignment.Pinned).
 func AssignEntry(users []string, node uint32) *log.Entry {
 	return log.New(log.AssignUsers, &clusterpb.Assign{Users: texts(users), Node: node})
 }

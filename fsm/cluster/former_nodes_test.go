@@ -10,12 +10,13 @@ import (
 	"muster/log"
 )
 
+func newest(name string) cluster.Member {
+	m := member(name)
+	m.NewestVersion = log.NewestVersion
+	return m
+}
+
 func TestFormerNodesKeepTheirNames(t *testing.T) {
-	newest := func(name string) cluster.Member {
-		m := member(name)
-		m.NewestVersion = log.NewestVersion
-		return m
-	}
 	r := runningCluster(t, 3)
 	r.Must(cluster.RemoveEntry(3)) // at cluster version 1, which stores no name
 

@@ -120,7 +120,7 @@ func deleteAllNodes(tx *fsm.Tx) {
 	}
 	for user := range AssignmentTable.Keys(tx) {
 		AssignmentTable.Put(tx, user, &clusterpb.AssignmentRow{Revision: tx.Index()})
-		addCounts(tx, 0, 1, 0)
+		addCounts(tx, 0, asHome, 1)
 	}
 }
 
@@ -259,6 +259,9 @@ func joinNode(tx *fsm.Tx, e *log.Entry, body *clusterpb.Join) error {
 	row.LastNode++
 	InfoTable.Put(tx, fsm.None{}, row)
 	addMember(tx, row.LastNode, body.Node)
+	if !body.Node.Witness {
+		orderShare(tx, e.Actor)
+	}
 	reconcileFailovers(tx, e.Actor)
 	tx.SetResult(binary.BigEndian.AppendUint32(nil, row.LastNode))
 	return nil

@@ -193,16 +193,10 @@ func (n *Node) order(e *log.Entry) (fsm.Result, error) {
 	return n.propose(ctx, e)
 }
 
-// rebalance moves some users if that was ordered and no node is down or failed
-// over: the cluster has other things to do then. It returns when it last did.
+// rebalance moves some users if that was ordered and the cluster is steady. It returns when it last did.
 func (n *Node) rebalance(f monitor.HAFacts, last time.Time) time.Time {
-	if _, ordered := cluster.BalanceRequested(n.machine); !ordered {
+	if _, ordered := cluster.BalanceRequested(n.machine); !ordered || !f.Steady() {
 		return time.Time{}
-	}
-	for _, peer := range f.Nodes {
-		if !peer.Up || peer.Failover != nil {
-			return time.Time{}
-		}
 	}
 	if last.IsZero() {
 		return f.Now // begins at the next look

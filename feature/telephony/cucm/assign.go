@@ -13,6 +13,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/restore"
 	"muster/internal/fault"
+	"muster/log"
 )
 
 var (
@@ -78,6 +79,7 @@ func compare(r fsm.Reader, source string, at map[string]string, servers []string
 		}
 	}
 	out, unknown, missing := moves{here: map[uint32][]string{}}, map[string]bool{}, map[string]bool{}
+	pins := cluster.AtLeast(r, log.JoinRebalancing) // a user who is on the right node by chance must stay there too
 	state.Each(r, func(address string, p state.Person) {
 		if p.Source != source || p.Gone != "" {
 			return
@@ -87,7 +89,7 @@ func compare(r fsm.Reader, source string, at map[string]string, servers []string
 		node, known := nodeOf[server]
 		switch {
 		case manual && known:
-			if node != home.Home {
+			if node != home.Home || pins && !home.Pinned {
 				out.here[node] = append(out.here[node], address)
 			}
 		case manual && server != "":

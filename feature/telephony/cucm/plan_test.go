@@ -331,6 +331,11 @@ func TestNodesOfPeople(t *testing.T) {
 	if got := compare(tr.rig.M, "", at, []string{"n2"}, false, true); len(got.missing) != 1 || got.missing[0] != "n1" {
 		t.Errorf("the call manager knows no n1: %+v", got)
 	}
+
+	tr.rig.Must(cluster.UnassignEntry([]string{"a@x.test"}), cluster.AssignEntry([]string{"b@x.test"}, 0))
+	if got := fmt.Sprint(compare(tr.rig.M, "", at, servers, true, false).here); got != "map[1:[a@x.test] 2:[b@x.test]]" {
+		t.Errorf("b is on CUCM's node by chance, and must be pinned there: %s", got)
+	}
 }
 
 func TestPrimaryLineKeepsItsCTIFlag(t *testing.T) {

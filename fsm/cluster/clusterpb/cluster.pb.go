@@ -1820,6 +1820,7 @@ type BalanceRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Since         int64                  `protobuf:"varint,1,opt,name=since,proto3" json:"since,omitempty"`
 	By            string                 `protobuf:"bytes,2,opt,name=by,proto3" json:"by,omitempty"`
+	Automatic     bool                   `protobuf:"varint,3,opt,name=automatic,proto3" json:"automatic,omitempty"` // ordered by a node's join; from cluster version 11 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -1866,6 +1867,13 @@ func (x *BalanceRow) GetBy() string {
 		return x.By
 	}
 	return ""
+}
+
+func (x *BalanceRow) GetAutomatic() bool {
+	if x != nil {
+		return x.Automatic
+	}
+	return false
 }
 
 type TokenRow struct {
@@ -1969,6 +1977,7 @@ type AssignmentRow struct {
 	Home          uint32                 `protobuf:"varint,1,opt,name=home,proto3" json:"home,omitempty"`     // 0: unassigned
 	Backup        uint32                 `protobuf:"varint,2,opt,name=backup,proto3" json:"backup,omitempty"` // 0: none
 	Revision      uint64                 `protobuf:"varint,3,opt,name=revision,proto3" json:"revision,omitempty"`
+	Pinned        bool                   `protobuf:"varint,4,opt,name=pinned,proto3" json:"pinned,omitempty"` // from cluster version 11 on
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2024,10 +2033,18 @@ func (x *AssignmentRow) GetRevision() uint64 {
 	return 0
 }
 
+func (x *AssignmentRow) GetPinned() bool {
+	if x != nil {
+		return x.Pinned
+	}
+	return false
+}
+
 type CountRow struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Homes         uint64                 `protobuf:"varint,1,opt,name=homes,proto3" json:"homes,omitempty"`
 	Backups       uint64                 `protobuf:"varint,2,opt,name=backups,proto3" json:"backups,omitempty"`
+	Pinned        uint64                 `protobuf:"varint,3,opt,name=pinned,proto3" json:"pinned,omitempty"` // how many of homes are pinned
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
 }
@@ -2072,6 +2089,13 @@ func (x *CountRow) GetHomes() uint64 {
 func (x *CountRow) GetBackups() uint64 {
 	if x != nil {
 		return x.Backups
+	}
+	return 0
+}
+
+func (x *CountRow) GetPinned() uint64 {
+	if x != nil {
+		return x.Pinned
 	}
 	return 0
 }
@@ -2263,23 +2287,26 @@ const file_fsm_cluster_clusterpb_cluster_proto_rawDesc = "" +
 	"\x05event\x18\x04 \x01(\rR\x05event\x12\x14\n" +
 	"\x05cause\x18\x05 \x01(\rR\x05cause\x12\x0e\n" +
 	"\x02by\x18\x06 \x01(\tR\x02by\x12\x16\n" +
-	"\x06detail\x18\a \x01(\tR\x06detail\"2\n" +
+	"\x06detail\x18\a \x01(\tR\x06detail\"P\n" +
 	"\n" +
 	"BalanceRow\x12\x14\n" +
 	"\x05since\x18\x01 \x01(\x03R\x05since\x12\x0e\n" +
-	"\x02by\x18\x02 \x01(\tR\x02by\"$\n" +
+	"\x02by\x18\x02 \x01(\tR\x02by\x12\x1c\n" +
+	"\tautomatic\x18\x03 \x01(\bR\tautomatic\"$\n" +
 	"\bTokenRow\x12\x18\n" +
 	"\aexpires\x18\x01 \x01(\x03R\aexpires\"0\n" +
 	"\bGroupRow\x12\x14\n" +
 	"\x05nodes\x18\x01 \x03(\rR\x05nodes\x12\x0e\n" +
-	"\x02ha\x18\x02 \x01(\bR\x02ha\"W\n" +
+	"\x02ha\x18\x02 \x01(\bR\x02ha\"o\n" +
 	"\rAssignmentRow\x12\x12\n" +
 	"\x04home\x18\x01 \x01(\rR\x04home\x12\x16\n" +
 	"\x06backup\x18\x02 \x01(\rR\x06backup\x12\x1a\n" +
-	"\brevision\x18\x03 \x01(\x04R\brevision\":\n" +
+	"\brevision\x18\x03 \x01(\x04R\brevision\x12\x16\n" +
+	"\x06pinned\x18\x04 \x01(\bR\x06pinned\"R\n" +
 	"\bCountRow\x12\x14\n" +
 	"\x05homes\x18\x01 \x01(\x04R\x05homes\x12\x18\n" +
-	"\abackups\x18\x02 \x01(\x04R\abackups\";\n" +
+	"\abackups\x18\x02 \x01(\x04R\abackups\x12\x16\n" +
+	"\x06pinned\x18\x03 \x01(\x04R\x06pinned\";\n" +
 	"\vOverrideRow\x12\x14\n" +
 	"\x05until\x18\x01 \x01(\x03R\x05until\x12\x16\n" +
 	"\x06reason\x18\x02 \x01(\tR\x06reasonB\x1eZ\x1cmuster/fsm/cluster/clusterpbb\x06proto3"
