@@ -20,7 +20,7 @@ import (
 // the program is connected: it knows all rows of presence, and every change of the log.
 
 // Contacts says what somebody who may read contact lists is told of a change: whose list it is, and the <query/> of a push; nil: nothing.
-type Contacts func(r fsm.Reader, ch fsm.Change) (owner jid.JID, query []byte)
+type Contacts func(r *router.Router, ch fsm.Change) (owner jid.JID, query []byte)
 
 // Contacts takes how changes of contact lists are told.
 func (f *Feature) Contacts(told Contacts) *Feature {
@@ -71,7 +71,7 @@ func (f *Feature) contactsChanged(ch fsm.Change) {
 	if len(to) == 0 {
 		return
 	}
-	if owner, query := f.contacts(f.r.State(), ch); query != nil {
+	if owner, query := f.contacts(f.r, ch); query != nil {
 		push := stanza.WithInner(stanza.KindIQ, stanza.TypeSet, "push-"+newName(), owner, jid.JID{}, query)
 		for _, program := range to {
 			f.inform(program, push, ignore)

@@ -34,15 +34,21 @@ func mutedNow(c *router.Ctx, at *router.Attached, roster func() []rosterstate.It
 	return all
 }
 
+func mutedOf(at *router.Attached) muted {
+	all, _ := at.Data(mutedKey{}).(muted)
+	return all
+}
+
 func setMuted(at *router.Attached, now muted) (before muted) {
-	if before, _ = at.Data(mutedKey{}).(muted); before != nil || now != nil {
+	before = mutedOf(at)
+	if before != nil || now != nil {
 		at.SetData(mutedKey{}, now)
 	}
 	return before
 }
 
 func addMuted(at *router.Attached, contact jid.JID) {
-	all, _ := at.Data(mutedKey{}).(muted)
+	all := mutedOf(at)
 	if all == nil {
 		all = muted{}
 	}

@@ -170,8 +170,8 @@ func (f *Feature) userChanged(ch fsm.Change) {
 // row that ended while the watcher had lost its right, and the change feed had
 // not come to that yet, counts as gone too.
 func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
+	walled := !c.Router().May(c.User(), router.Route, subject)
 	if shown {
-		walled := !c.Router().May(c.User(), router.Route, subject)
 		forAvailable(c, func(at *router.Attached) {
 			if walled { // so that the wall's end shows it
 				addMuted(at, subject)
@@ -190,10 +190,16 @@ func (f *Feature) review(c *router.Ctx, subject jid.JID, shown bool) {
 			gone = append(gone, rows[i].Resource)
 		}
 	}
-	for _, resource := range gone {
-		forAvailable(c, func(at *router.Attached) { hide(c, at, subject, resource) })
-	}
-	forAvailable(c, func(at *router.Attached) { f.withdrawNotice(c, at, subject) })
+	forAvailable(c, func(at *router.Attached) {
+		if walled && mutedOf(at)[subject] {
+			return // it shows nothing of the subject, whose JID and resources it must not learn
+		}
+
+		for _, resource := range gone {
+			hide(c, at, subject, resource)
+		}
+		f.withdrawNotice(c, at, subject)
+	})
 }
 
 func forAvailable(c *router.Ctx, fn func(at *router.Attached)) {

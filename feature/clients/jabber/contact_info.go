@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"muster/feature/clients/jabber/state"
-	rosterstate "muster/feature/contacts/roster/state"
+	"muster/feature/contacts/roster"
 	"muster/internal/format/xmltree"
 	"muster/router"
 )
@@ -72,7 +72,7 @@ func (q *request) getContactInfo(ctx context.Context) (content, error) {
 	}
 
 	all := q.directoryInfo(nil)
-	for _, item := range rosterstate.Items(q.router.State(), q.user) {
+	for _, item := range roster.Items(q.router, q.user) {
 		c := &state.Contact{Id: item.Contact.Local, Groups: item.Groups}
 		setField(c, fieldNickname, item.Name)
 		all = append(all, card(c, "X-SUBSCRIPTION:"+item.Sub.String()).Set("domain", item.Contact.Domain))

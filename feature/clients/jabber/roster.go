@@ -8,8 +8,8 @@ import (
 
 	"muster/auth/names"
 	"muster/feature/clients/jabber/state"
+	"muster/feature/contacts/roster"
 	rosterstate "muster/feature/contacts/roster/state"
-	company "muster/feature/identity/groups/state"
 	"muster/internal/fault"
 	"muster/internal/format/xmltree"
 	"muster/internal/jid"
@@ -58,13 +58,13 @@ func (q *request) contact(p persona) (_ contact, exists bool) {
 		return contact{p, field(c, fieldNickname), c.GetGroups()}, c != nil
 	}
 
-	item, exists := rosterstate.Get(q.router.State(), q.user, p.jid())
+	item, exists := roster.Get(q.router, q.user, p.jid())
 	return contact{p, item.Name, slices.Clone(item.Groups)}, exists && !item.Hidden
 }
 
 // sharedGroups returns the groups in which a contact stays, whatever the user changes.
 func (q *request) sharedGroups(p persona) []string {
-	return company.Shared(q.router.State(), q.user, p.jid())
+	return roster.SharedGroups(q.router, q.user, p.jid())
 }
 
 func (q *request) saveContact(ctx context.Context, c contact) error {
@@ -183,7 +183,7 @@ func (q *request) addContact(ctx context.Context, m mention) error {
 	}
 
 	// The subscription goes first if a wall will refuse it, or if removing the contact would decline its pending request.
-	if item, _ := rosterstate.Get(q.router.State(), q.user, c.jid()); item.Hidden || !q.router.May(q.user, router.Route, c.jid()) {
+	if item, _ := roster.Get(q.router, q.user, c.jid()); item.Hidden || !q.router.May(q.user, router.Route, c.jid()) {
 		if err := q.subscribe(ctx, c.jid()); err != nil {
 			return err
 		}
@@ -205,7 +205,7 @@ func (q *request) addContact(ctx context.Context, m mention) error {
 }
 
 func (q *request) subscribe(ctx context.Context, to jid.JID) error {
-	if item, _ := rosterstate.Get(q.router.State(), q.user, to); item.Sub.HasTo() {
+	if item, _ := roster.Get(q.router, q.user, to); item.Sub.HasTo() {
 		return nil
 	}
 	return q.send(ctx, stanza.KindPresence, stanza.TypeSubscribe, to, nil)

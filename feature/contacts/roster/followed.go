@@ -30,7 +30,7 @@ func setFollowed(at *router.Attached, now following.Contacts) {
 
 // presentDelta returns a contact as the user's own roster and the shared groups have it now.
 func presentDelta(c *router.Ctx, contact jid.JID) state.Delta {
-	item, ok := state.Get(c.State(), c.User(), contact)
+	item, ok := Get(c.Router(), c.User(), contact)
 	item.Contact = contact
 	return state.Delta{Item: item, Removed: !ok || item.Hidden}
 }

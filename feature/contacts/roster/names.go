@@ -23,7 +23,7 @@ import (
 type version struct {
 	items  uint64 // state.Version
 	names  uint64 // log index up to which the directory's names are known; 0 for none
-	groups uint64 // revision of the groups; 0 for none
+	groups uint64 // sharedGroups.version; 0 for none
 
 	followed uint64 // digest of the members of followed groups; 0 for none
 }
@@ -123,7 +123,7 @@ func (f *Feature) userChanged(ch fsm.Change) {
 	f.nameChangedForFollowers(person)
 	for _, item := range state.Items(f.reg.Router().State(), person) {
 		f.reg.Router().Active(item.Contact, func(c *router.Ctx) {
-			theirs, ok := state.Get(c.State(), c.User(), person)
+			theirs, ok := Get(c.Router(), c.User(), person)
 			if !ok || theirs.Hidden || theirs.Name != "" || !theirs.Known() {
 				return
 			}

@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"muster/feature/contacts/following"
-	"muster/feature/contacts/roster/state"
 	"muster/fsm/user"
 	"muster/internal/admin/rosterapi"
 	"muster/internal/fault"
@@ -30,7 +29,7 @@ func (f *Feature) list(_ context.Context, q *rosterapi.Query) (*rosterapi.Contac
 		return nil, fault.New(fault.NotFound, "roster.list", who.Bare().String(), "no user "+who.Bare().String())
 	}
 	out := &rosterapi.Contacts{Contacts: []rosterapi.Contact{}}
-	for _, i := range following.ContactsOf(f.reg.Router(), who.Bare()).AddTo(state.Items(r, who)) {
+	for _, i := range following.ContactsOf(f.reg.Router(), who.Bare()).AddTo(Items(f.reg.Router(), who)) {
 		c := rosterapi.Contact{Contact: i.Contact.String(), Name: i.Name, Groups: i.Groups, Subscription: i.Sub.String(), Asked: i.Ask, Requested: i.PendingIn}
 		if u, ok := user.Get(r, c.Contact); ok && c.Name == "" {
 			c.Name = u.DisplayName

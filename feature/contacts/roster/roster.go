@@ -37,8 +37,6 @@ type Feature struct {
 	reg *router.Registry
 
 	importPeers ImportPeers
-
-	groupRevision uint64 // the last one of the log record that the change feed is reporting; used only by its goroutine
 }
 
 // New returns the feature.
@@ -61,7 +59,7 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.Watch(state.Rosters, f.changed)
 	reg.Watch(user.Table, f.userChanged)
 	reg.Watch(company.Rosters, f.groupChanged)
-	reg.Watch(company.Revisions, func(ch fsm.Change) { f.groupRevision = company.DecodeRevision(ch) })
+	reg.OnWalls(f.wallsChanged)
 	following.Watch(reg, followedChanged)
 	reg.Pipeline.Observe.Add(observeReply)
 	reg.OnBind(catchUp)
@@ -85,12 +83,12 @@ func handle(c *router.Ctx, iq *stanza.Packet) {
 func get(c *router.Ctx, iq *stanza.Packet) {
 	query, _ := iq.Payload()
 	el := iq.Element(query)
-	followed := following.ContactsOf(c.Router(), c.User())
-	now := version{items: state.Version(c.State(), c.User()), groups: company.Revision(c.State(), c.User()), followed: followed.Digest()}
+	shared, followed := sharedGroupsOf(c), following.ContactsOf(c.Router(), c.User())
+	now := version{items: state.Version(c.State(), c.User()), groups: shared.version, followed: followed.Digest()}
 	have, versioned := el.LookupAttr("ver") // ver='' asks for versioning without having anything
 	if since, ok := known(c.State(), have); versioned && ok && since.groups == now.groups && since.followed == now.followed {
 		if deltas, ok := state.Changed(c.State(), c.User(), since.items); ok {
-			if interested(c, iq, since, followed) {
+			if interested(c, iq, since, shared, followed) {
 				clearUnanswered(c) // the client has stated what it has
 				c.Reply(iq.Result(nil))
 				pushNames(c, pushDeltas(c, deltas, since))
@@ -98,9 +96,9 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 			return
 		}
 	}
-	items := followed.AddTo(state.Items(c.State(), c.User()))
+	items := followed.AddTo(Items(c.Router(), c.User()))
 	now.names = fillNames(c.State(), items)
-	if !interested(c, iq, now, followed) {
+	if !interested(c, iq, now, shared, followed) {
 		return
 	}
 	b := stanza.NewBuilder("").Open("query", stanza.NSRoster)
@@ -114,7 +112,8 @@ func get(c *router.Ctx, iq *stanza.Packet) {
 }
 
 // interested marks the session for pushes, or answers why it cannot.
-func interested(c *router.Ctx, iq *stanza.Packet, has version, followed following.Contacts) bool {
+func interested(c *router.Ctx, iq *stanza.Packet, has version, shared sharedGroups, followed following.Contacts) bool {
+	setShared(c.Session, shared)
 	setFollowed(c.Session, followed)
 	err := c.SetAttr(c.Session, mark, has.String())
 	if cluster.RecoveryID(c.State()) != "" && err == nil {
@@ -132,7 +131,7 @@ func set(c *router.Ctx, iq *stanza.Packet) {
 		c.Reply(iq.ErrorReply(refusal))
 		return
 	}
-	groups := company.Shared(c.State(), c.User(), ch.contact)
+	groups := SharedGroups(c.Router(), c.User(), ch.contact)
 	followed := following.ContactsOf(c.Router(), c.User())
 	own, hasOwn := state.Own(c.State(), c.User(), ch.contact)
 	ch.groups = slices.DeleteFunc(ch.groups, func(g string) bool { // they are not the user's
@@ -173,7 +172,7 @@ func deltaOf(ch fsm.Change) (owner jid.JID, d state.Delta, ok bool) {
 }
 
 // Told returns what somebody is told of a change who may read everybody's contact list: whose it is, and the <query/> of a push; nil: nothing.
-func Told(r fsm.Reader, ch fsm.Change) (owner jid.JID, query []byte) {
+func Told(r *router.Router, ch fsm.Change) (owner jid.JID, query []byte) {
 	owner, d, ok := deltaOf(ch)
 	if !ok {
 		return owner, nil
@@ -201,15 +200,15 @@ func (f *Feature) changed(ch fsm.Change) {
 }
 
 // appendDelta adds a contact as it is now.
-func appendDelta(r fsm.Reader, owner jid.JID, b *stanza.Builder, d state.Delta, followed following.Contacts) {
-	if item, ok := state.Get(r, owner, d.Item.Contact); ok && !item.Hidden && company.Shared(r, owner, d.Item.Contact) != nil {
+func appendDelta(r *router.Router, owner jid.JID, b *stanza.Builder, d state.Delta, followed following.Contacts) {
+	if item, ok := Get(r, owner, d.Item.Contact); ok && !item.Hidden && SharedGroups(r, owner, d.Item.Contact) != nil {
 		d = state.Delta{Item: item} // whatever becomes of what the user has of a colleague
 	}
 	if _, stays := followed[d.Item.Contact]; d.Removed && !stays {
 		b.Leaf("item", "", "jid", d.Item.Contact.String(), "subscription", "remove")
 		return
 	}
-	appendItem(b, named(r, followed.Complete(d.Item)))
+	appendItem(b, named(r.State(), followed.Complete(d.Item)))
 }
 
 func appendItem(b *stanza.Builder, item state.Item) {

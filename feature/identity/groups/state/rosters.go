@@ -23,7 +23,7 @@ const (
 var (
 	Rosters   = fsm.NewTable[string, *groupspb.RosterRow]("directory.groups", fsm.Naming(fsm.WithAccount, fsm.Internal)) // by group ID
 	people    = fsm.NewTable[string, *groupspb.PersonRow]("directory.people", fsm.ByKey(1, fsm.WithAccount, fsm.Internal))
-	Revisions = fsm.NewTable[string, []byte]("directory.head", fsm.Impersonal) // in a log record, its change precedes those of Rosters
+	Revisions = fsm.NewTable[string, []byte]("directory.head", fsm.Impersonal)
 )
 
 var (
@@ -32,12 +32,6 @@ var (
 )
 
 const headKey = "last"
-
-// DecodeRevision returns the last revision of a log record from a change of Revisions. A deleted group has no row to hold its own.
-func DecodeRevision(c fsm.Change) uint64 {
-	row, _ := head.After(c)
-	return row.Revision
-}
 
 // Roster is a group as rosters show it.
 type Roster struct {
