@@ -2,8 +2,10 @@ package pubsub
 
 import (
 	"slices"
+	"strings"
 
 	"muster/feature/messaging/pubsub/state"
+	"muster/feature/records/e2ee"
 	"muster/internal/jid"
 	"muster/router"
 	"muster/router/stanza"
@@ -13,16 +15,23 @@ import (
 type barrier struct {
 	r       *router.Router
 	service bool
+	profile bool
 	creator jid.JID // of a PEP node, its account; zero: deleted
 	owners  []jid.JID
 }
 
 func barrierOf(r *router.Router, holder jid.JID, n state.Node) barrier {
-	b := barrier{r: r, service: n.Service, creator: holder}
+	b := barrier{r: r, service: n.Service, profile: isProfile(n.Name), creator: holder}
 	if r.Walls() != nil && n.Service {
 		b.creator, b.owners = n.Creator, state.Owners(r.State(), holder, n.Name)
 	}
 	return b
+}
+
+// isProfile reports whether a PEP node says who its owner is, as the vCard does. Such a node moves with her, because
+// clients publish it once: her new side would have no avatar of her, and could not encrypt for her.
+func isProfile(node string) bool {
+	return node == stanza.NSNick || node == "urn:xmpp:vcard4" || strings.HasPrefix(node, "urn:xmpp:avatar:") || e2ee.IsKeyNode(node)
 }
 
 // closes reports whether a wall separates a JID from the node's creator or, unless it is an owner itself, from an owner.
@@ -40,6 +49,10 @@ func (b barrier) closes(who jid.JID) bool {
 func (b barrier) hides(who jid.JID, it state.Item) bool {
 	if !b.r.BehindWall(who) {
 		return false
+	}
+
+	if it.Author == "" && !b.service && !b.profile {
+		it.Author = b.creator.String()
 	}
 	author, err := jid.Parse(it.Author)
 	if err != nil {
