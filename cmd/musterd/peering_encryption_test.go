@@ -23,6 +23,7 @@ func TestPeerEncryptionIsRefused(t *testing.T) {
 		bob.Send("<message type='chat' id='1' to='alice@sim.test'>" + secret)
 		bob.Expect(e2ee.RefusalText)
 		bob.Send("<message type='groupchat' id='2' to='" + room + "'>" + secret)
+		alice.Expect(e2ee.PlaceholderText)
 		sayIn(bob, room, "readable")
 		alice.Expect("<body>readable")
 		time.Sleep(time.Minute)

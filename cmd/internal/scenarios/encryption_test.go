@@ -105,6 +105,34 @@ func TestRecordingRefusesEncryption(t *testing.T) {
 	})
 }
 
+func TestEncryptedMessageOfFederatedRoomLeavesANotice(t *testing.T) {
+	withPartner(t, func(w *world, partner *partner) {
+		w.startRecording(true)
+		alice := w.login("alice/x")
+		alice.send("<presence/>")
+		post := func(content string) string {
+			w.settle()
+			alice.take()
+			partner.take()
+			w.fromPartner("<message type='groupchat' id='m' from='team@partner.example/pat' to='alice@example.com/x'>" + content + "</message>")
+			wantSaid(t, partner)
+			return xmlOfAll(alice.take())
+		}
+
+		w.wantRecorded(func() {
+			got := post(omemoContent + "<body>fallback</body><delay xmlns='urn:xmpp:delay' stamp='2020-01-01T00:00:00Z'/>")
+			wantIn(t, got, "team@partner.example/pat", "groupchat", "2020-01-01", "<body>"+e2ee.PlaceholderText)
+			if strings.Contains(got, "payload") || strings.Contains(got, "fallback") {
+				t.Errorf("the notice has content of the message: %s", got)
+			}
+
+			if got := post("<encrypted xmlns='urn:xmpp:omemo:2'><header/></encrypted>"); got != "" {
+				t.Errorf("a key exchange has no text to miss, but alice received %s", got)
+			}
+		})
+	})
+}
+
 func TestEncryptionPassesUntilItCanBeAllowed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		w := newClusterAt(t, log.EncryptionPolicy-1, 1)

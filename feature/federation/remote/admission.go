@@ -6,20 +6,25 @@ import (
 	"encoding/hex"
 	"fmt"
 
+	"muster/feature/records/e2ee"
 	"muster/router"
 	"muster/router/stanza"
 	"muster/router/wire"
 )
 
-// refuseContent bounces the sender's first waiting stanza if the pipeline's stage Content rejects it.
+// refuseContent bounces the sender's first waiting stanza if the pipeline's stage Content rejects it. A remote room
+// removes an occupant who bounces, so the occupant is notified instead.
 func (f *Feature) refuseContent(c *router.Ctx, a *sender, at arrival) bool {
 	rejection := f.r.CheckContent(at.p)
 	if rejection == nil {
 		return false
 	}
 	a.arriving, a.busy = a.arriving[1:], a.busy+1
-	if at.p.Type != stanza.TypeGroupchat || at.p.To.IsBare() { // a remote room removes an occupant who bounces
+	if at.p.Type != stanza.TypeGroupchat || at.p.To.IsBare() {
 		c.Reply(at.p.ErrorReply(rejection))
+	} else if e2ee.Of(at.p) == e2ee.Encrypted && f.r.IsLocal(at.p.To) {
+		c.SetTransfer(at.id)
+		f.Inject(c, e2ee.Placeholder(at.p))
 	}
 	f.settled(c, a, at, nil)
 	return true

@@ -18,6 +18,18 @@ var allowed = config.Bool("compliance.allow_encryption", false, config.Cluster,
 // RefusalText is the error text for an encrypted message.
 const RefusalText = "your message was not delivered: messages are recorded for compliance, so end-to-end encryption is not allowed; turn off encryption (OMEMO, OpenPGP or OTR) in your app and send it again"
 
+// PlaceholderText replaces an encrypted message of a remote MUC room.
+const PlaceholderText = "[Notice from your server: this end-to-end encrypted message was not delivered to you, because your messages are recorded for compliance. Ask the sender to turn off encryption and send it again.]"
+
+// Placeholder returns what an occupant receives instead of a refused message. It has the original's sender, time and
+// IDs, so that ethical walls, the detection of duplicates and retractions apply to it.
+func Placeholder(p *stanza.Packet) *stanza.Packet {
+	content := func(ch *stanza.Child) bool {
+		return ch.Space != stanza.NSDelay && ch.Space != stanza.NSStanzaID && ch.Space != stanza.NSOccupantID
+	}
+	return p.Without(content).With(stanza.NewBuilder("").TextElement("body", "", PlaceholderText).Bytes())
+}
+
 // Refused reports whether the cluster refuses encryption. A legal hold does not count, because a refusal would reveal
 // it. Nothing is refused at a cluster version at which an administrator cannot allow it yet.
 func Refused(r *router.Router) bool {
