@@ -10,7 +10,6 @@ import (
 	"context"
 	"log/slog"
 	"runtime"
-	"sync"
 	"sync/atomic"
 	"time"
 
@@ -22,10 +21,9 @@ import (
 	"muster/internal/network/netlist"
 	"muster/internal/process/pause"
 	"muster/log"
-	"muster/monitor"
 )
 
-// sweepInterval is how often expired failures are dropped and alarms are updated.
+// sweepInterval is how often expired failures are dropped.
 const sweepInterval = 10 * time.Second
 
 // Options configure a Service. State, Live, Key and Logger are required.
@@ -46,7 +44,6 @@ type Options struct {
 	Jabber     JabberTrace           // nil: Jabber's logins are not traced
 	Peers      Peers                 // nil: no login is forwarded
 	LDAP       LDAPStatus            // nil: no LDAP directory
-	Alarms     *monitor.Alarms       // nil: no lockout alarms
 
 	// Followed reports whether the LDAP entries of a domain's users are polled. Only then do they get FAST tokens. nil: never.
 	Followed func(domain string) bool
@@ -71,9 +68,6 @@ type Service struct {
 	withTokens atomic.Pointer[sasl.Authenticator] // verifies forwarded logins; see SASL
 
 	onLogout func(affected func(user string) bool) // see OnLogout
-
-	alarmed sync.Mutex
-	alarms  map[string]bool // raised; guarded by alarmed
 }
 
 // New returns a service.
@@ -84,7 +78,7 @@ func New(o Options) *Service {
 	if o.Iterations == nil {
 		o.Iterations = neighbour(o.State)
 	}
-	s := &Service{o: o, alarms: map[string]bool{}, completes: make(chan struct{}, 1)}
+	s := &Service{o: o, completes: make(chan struct{}, 1)}
 	s.partial.examples = map[missingHash]example{}
 	for kind := range s.guards {
 		s.guards[kind] = newGuard(s.knows)
@@ -112,7 +106,7 @@ func (s *Service) SASL(tokens sasl.Tokens) *sasl.Authenticator {
 	return a
 }
 
-// Run expires failures and clears lockout alarms until ctx ends.
+// Run expires failures until ctx ends.
 func (s *Service) Run(ctx context.Context) {
 	for {
 		select {
@@ -122,7 +116,6 @@ func (s *Service) Run(ctx context.Context) {
 			for _, g := range s.guards {
 				g.sweep()
 			}
-			s.lockAlarms()
 		}
 	}
 }

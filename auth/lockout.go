@@ -204,7 +204,6 @@ func (s *Service) Unlock(subject string) int {
 	for _, g := range s.guards {
 		n += g.unlock(subject)
 	}
-	s.lockAlarms()
 	return n
 }
 
@@ -228,10 +227,7 @@ func (g gatekeeper) Check(account, peer string) error {
 
 // Failed implements sasl.Guard.
 func (g gatekeeper) Failed(account, peer string, secret uint64) time.Duration {
-	wait, _, address := g.srv.guards[g.kind].failed(account, peer, secret, g.shared(peer))
-	if address {
-		g.srv.lockAlarms()
-	}
+	wait, _, _ := g.srv.guards[g.kind].failed(account, peer, secret, g.shared(peer))
 	return wait
 }
 

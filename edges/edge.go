@@ -57,7 +57,6 @@ type Node struct {
 	Features []router.Feature // an edge finds the feature that it works for by an interface of its own
 	Auth     *auth.Service
 	Certs    *certs.Set
-	Alarms   *monitor.Alarms
 	Outside  *outside.Hub
 	Logger   *slog.Logger
 	Key      []byte // a secret that this edge has on every node of the cluster

@@ -23,6 +23,7 @@ import (
 	"muster/internal/security/certs"
 	"muster/internal/security/crl"
 	"muster/internal/security/fips"
+	"muster/monitor/health"
 )
 
 // ExpiryDays lists the alarm thresholds for certificate expiry, in days.
@@ -101,7 +102,7 @@ func InspectKeyPair(pair *tls.Certificate, file string, domains []string, days s
 
 // Verdict describes a certificate's problems and their severity.
 type Verdict struct {
-	Severity Severity
+	Severity health.Status
 	Text     string // description of the problems, with file, certificate name, date and remedy; "" if there are none
 	Stage    int    // alarm escalation level, which increases at each expiry threshold
 	Refused  bool   // clients that verify certificates reject this one now
@@ -136,8 +137,8 @@ type certInspector struct {
 	found []string
 }
 
-func (j *certInspector) report(s Severity, finding phrase.Phrase, args ...any) {
-	if j.out.Severity != Critical {
+func (j *certInspector) report(s health.Status, finding phrase.Phrase, args ...any) {
+	if j.out.Severity != health.Critical {
 		j.out.Severity = s
 	}
 	j.found = append(j.found, finding.Text(args...))
@@ -145,7 +146,7 @@ func (j *certInspector) report(s Severity, finding phrase.Phrase, args ...any) {
 
 // refuse reports a critical finding that makes clients reject the certificate.
 func (j *certInspector) refuse(finding phrase.Phrase, args ...any) {
-	j.report(Critical, finding, args...)
+	j.report(health.Critical, finding, args...)
 	j.out.Refused = true
 }
 
@@ -163,7 +164,7 @@ func (j *certInspector) validity(leaf *x509.Certificate) {
 
 // Expiry returns the alarm severity, text and escalation stage for a certificate with the given expiry time (end). The
 // days argument lists the alarm thresholds (see ExpiryDays). The text is empty until the first threshold is reached.
-func Expiry(end, now time.Time, days string) (s Severity, text string, stage int) {
+func Expiry(end, now time.Time, days string) (s health.Status, text string, stage int) {
 	steps, left := parseDays(days), end.Sub(now)
 	for _, d := range steps {
 		if left <= time.Duration(d)*24*time.Hour {
@@ -172,13 +173,13 @@ func Expiry(end, now time.Time, days string) (s Severity, text string, stage int
 	}
 	switch {
 	case left <= 0:
-		return Critical, textCertificateExpired.Text(formatTime(end)), len(steps) + 1
+		return health.Critical, textCertificateExpired.Text(formatTime(end)), len(steps) + 1
 	case stage == 0:
 		return "", "", 0
 	case stage == len(steps):
-		s = Critical
+		s = health.Critical
 	default:
-		s = Warning
+		s = health.Warning
 	}
 	return s, textCertificateExpires.Text(formatTime(end), formatDays(left)), stage
 }
@@ -221,10 +222,10 @@ func (j *certInspector) key(leaf *x509.Certificate) {
 		}
 	case *ecdsa.PublicKey:
 		if name := k.Curve.Params().Name; name != "P-256" && name != "P-384" {
-			j.report(Warning, textCertificateCurve, name, remedy)
+			j.report(health.Warning, textCertificateCurve, name, remedy)
 		}
 	case ed25519.PublicKey:
-		j.report(Warning, textCertificateEd25519, remedy)
+		j.report(health.Warning, textCertificateEd25519, remedy)
 	default:
 		j.refuse(textCertificateKeyType, remedy)
 	}
@@ -266,7 +267,7 @@ func (j *certInspector) chain() {
 		j.refuse(textCertificateNoIntermediate, issuer)
 		return
 	}
-	j.report(Warning, textCertificateNoChain, issuer)
+	j.report(health.Warning, textCertificateNoChain, issuer)
 }
 
 func signed(parent, child *x509.Certificate) (ok bool) {

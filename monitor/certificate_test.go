@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"muster/internal/security/crl"
+	"muster/monitor/health"
 )
 
 // issued is a certificate with its key, so that it can sign others.
@@ -159,13 +160,13 @@ func TestExpiryDays(t *testing.T) {
 // TestEscalatedAlarmsAreNotifiedAgain checks that an active alarm is notified again only when its stage or severity
 // increases.
 func TestEscalatedAlarmsAreNotifiedAgain(t *testing.T) {
-	a := NewAlarms(nil)
+	a := health.NewAlarms("", nil)
 	for _, step := range []struct {
-		alarm Alarm
+		alarm health.Alarm
 		told  uint64
 	}{
-		{Alarm{Severity: Warning, Stage: 1}, 1}, {Alarm{Severity: Warning, Stage: 1, Reason: "in 28 days"}, 1}, {Alarm{Severity: Warning, Stage: 2}, 2},
-		{Alarm{Severity: Critical, Stage: 2}, 3}, {Alarm{Severity: Critical, Stage: 2}, 3}, {Alarm{Severity: Warning, Stage: 1}, 3},
+		{health.Alarm{Severity: health.Warning, Stage: 1}, 1}, {health.Alarm{Severity: health.Warning, Stage: 1, Reason: "in 28 days"}, 1}, {health.Alarm{Severity: health.Warning, Stage: 2}, 2},
+		{health.Alarm{Severity: health.Critical, Stage: 2}, 3}, {health.Alarm{Severity: health.Critical, Stage: 2}, 3}, {health.Alarm{Severity: health.Warning, Stage: 1}, 3},
 	} {
 		step.alarm.Name = "certificate"
 		a.Raise(step.alarm)

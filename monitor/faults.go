@@ -6,6 +6,7 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/network/heartbeat"
+	"muster/monitor/health"
 )
 
 // Kinds of a Fault.
@@ -26,6 +27,9 @@ type Fault struct {
 	Nodes []string `json:"nodes"` // name of the affected node, or of both nodes for a broken link
 	Text  string   `json:"text"`
 }
+
+// Alarm returns the fault as an alarm.
+func (f Fault) Alarm() health.Alarm { return health.Lookup(f.Kind).Of(f.Nodes...).Alarm(f.Text) }
 
 // NodeVerdict is the summary of a node's health that all administrative interfaces display.
 type NodeVerdict struct {

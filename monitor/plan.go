@@ -2,6 +2,7 @@ package monitor
 
 import (
 	"fmt"
+	"muster/monitor/health"
 	"slices"
 	"strings"
 	"time"
@@ -94,7 +95,7 @@ type Action struct {
 	Service string
 	State   State
 	Reason  string
-	Alarm   Alarm
+	Alarm   health.Alarm
 }
 
 // DelayAlarm is how long services may wait for a start precondition (gate) before an alarm is raised.
@@ -121,7 +122,7 @@ func Plan(f Facts) []Action {
 	p.alarms()
 	for _, name := range f.Active {
 		if !p.wanted[name] {
-			p.out = append(p.out, Action{Kind: ActClear, Alarm: Alarm{Name: name}})
+			p.out = append(p.out, Action{Kind: ActClear, Alarm: health.Alarm{Name: name}})
 		}
 	}
 	return p.out
@@ -141,7 +142,7 @@ type planner struct {
 func (p *planner) service(s ServiceFacts) {
 	run, v := p.mayRun(s)
 	if s.Failure != "" {
-		p.raise(Alarm{Name: alarmFailed + s.Name, Severity: Critical, Reason: s.Failure, Since: s.Since})
+		p.raise(AlarmFailed.Of(s.Name).AlarmSince(s.Since, s.Failure))
 	}
 	switch s.State {
 	case Stopped:
@@ -169,8 +170,7 @@ func (p *planner) stopped(s ServiceFacts, run bool, v verdict) {
 		p.add(ActStart, s, Starting, v.forced)
 	case v.reason == ReasonCommanded:
 		if !p.facts.Cluster.Removed {
-			p.raise(Alarm{Name: AlarmStopped + s.Name, Severity: Warning, Since: s.Since,
-				Reason: textServiceStopped.Text(s.Name, p.facts.Cluster.Stopped[s.Name], s.Name, p.facts.Cluster.Self)})
+			p.raise(AlarmStopped.Of(s.Name).AlarmSince(s.Since, textServiceStopped.Text(s.Name, p.facts.Cluster.Stopped[s.Name], s.Name, p.facts.Cluster.Self)))
 		}
 		p.add(ActHold, s, Stopped, ReasonCommanded)
 	case v.reason == ReasonWitness:
@@ -184,7 +184,7 @@ func (p *planner) add(k ActionKind, s ServiceFacts, state State, reason string) 
 	p.out = append(p.out, Action{Kind: k, Service: s.Name, State: state, Reason: reason})
 }
 
-func (p *planner) raise(a Alarm) {
+func (p *planner) raise(a health.Alarm) {
 	p.wanted[a.Name] = true
 	p.out = append(p.out, Action{Kind: ActRaise, Alarm: a})
 }
@@ -267,7 +267,7 @@ func (p *planner) versionAlarm() {
 	f, v := p.facts, p.versionGate()
 	blocked := len(f.Cluster.Outdated) > 0 && f.Now.Sub(f.Booted) >= DelayAlarm
 	if !v.open && (blocked || f.Cluster.Version > f.Newest) {
-		p.raise(Alarm{Name: AlarmVersion, Severity: Critical, Reason: v.reason, Since: f.Now})
+		p.raise(AlarmVersion.AlarmSince(f.Now, v.reason))
 	}
 }
 
@@ -353,7 +353,7 @@ func (p *planner) timedOut() bool {
 func (p *planner) alarms() {
 	f, slow := p.facts, p.behind()
 	if l, ok := p.halted(); ok {
-		p.raise(Alarm{Name: AlarmHalted, Severity: Critical, Reason: textLogHalted.Text(l.Name, l.Halted), Since: f.Now})
+		p.raise(AlarmHalted.AlarmSince(f.Now, textLogHalted.Text(l.Name, l.Halted)))
 	}
 	p.versionAlarm()
 	since := f.Booted
@@ -361,17 +361,18 @@ func (p *planner) alarms() {
 		since = f.Cluster.WithdrawnSince
 	}
 	if len(p.waiting) > 0 && f.Now.Sub(since) >= DelayAlarm {
-		p.raise(Alarm{Name: AlarmWaiting, Severity: Warning, Since: since,
-			Reason:   fmt.Sprintf("%s: %s", strings.Join(p.waiting, ", "), p.why),
-			IndexNow: slow.Applied, IndexWanted: slow.Wanted, Estimate: estimate(slow)})
+		a := AlarmWaiting.AlarmSince(since, strings.Join(p.waiting, ", ")+": "+p.why)
+		a.IndexNow, a.IndexWanted, a.Estimate = slow.Applied, slow.Wanted, estimate(slow)
+		p.raise(a)
 	}
 	if p.overridden() {
-		p.raise(Alarm{Name: AlarmOverride, Severity: Warning, Since: f.Now,
-			Reason: textGatesOverridden.Text(f.Cluster.OverrideBy, f.Cluster.OverrideUntil.UTC().Format(time.RFC3339))})
+		p.raise(AlarmOverride.AlarmSince(f.Now, textGatesOverridden.Text(f.Cluster.OverrideBy, f.Cluster.OverrideUntil.UTC().Format(time.RFC3339))))
 	}
 	p.timeoutAlarm()
 	if reason := incomplete(f.Cluster.Nodes); reason != "" && f.Now.Sub(f.Booted) >= DelayAlarm {
-		p.raise(Alarm{Name: AlarmIncomplete, Severity: Warning, Reason: reason, Since: f.Now, Nodes: lagging(f.Cluster.Nodes)})
+		a := AlarmIncomplete.AlarmSince(f.Now, reason)
+		a.Nodes = lagging(f.Cluster.Nodes)
+		p.raise(a)
 	}
 }
 
@@ -382,13 +383,14 @@ func (p *planner) timeoutAlarm() {
 		return
 	}
 	gates := []verdict{p.logGate()}
-	if p.forcedStart || slices.Contains(p.facts.Active, AlarmTimeout) { // check the CUCM sync only after a forced start; a sync configured after a normal start must not raise the alarm
+	if p.forcedStart || slices.Contains(p.facts.Active, AlarmTimeout.ID()) { // check the CUCM sync only after a forced start; a sync configured after a normal start must not raise the alarm
 		gates = append(gates, p.syncGate())
 	}
 	for _, v := range gates {
 		if v.forced != "" {
-			p.raise(Alarm{Name: AlarmTimeout, Severity: Warning, Reason: v.forced, Since: p.facts.Now,
-				IndexNow: p.behind().Applied, IndexWanted: p.behind().Wanted})
+			a := AlarmTimeout.AlarmSince(p.facts.Now, v.forced)
+			a.IndexNow, a.IndexWanted = p.behind().Applied, p.behind().Wanted
+			p.raise(a)
 			return
 		}
 	}

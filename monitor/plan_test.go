@@ -118,17 +118,17 @@ func TestPlan(t *testing.T) {
 		{"publisher after its timeout: starts without its log", facts(publisher, behind, after(6*time.Minute)),
 			"start clients STARTING: the publisher's services started after monitor.publisher_timeout, although it still " + waitsLog +
 				"\nraise publisher-timeout: the publisher's services started after monitor.publisher_timeout, although it still " + waitsLog + " [40/100 0s]\n"},
-		{"publisher recovers after its timeout: alarm cleared", facts(publisher, after(6*time.Minute), in(Started), active(AlarmTimeout)),
+		{"publisher recovers after its timeout: alarm cleared", facts(publisher, after(6*time.Minute), in(Started), active(AlarmTimeout.Name)),
 			"clear publisher-timeout\n"},
 		{"timeout set shorter takes effect at once", facts(publisher, behind, after(2*time.Second), in(Started), func(f *Facts) { f.Cluster.PublisherTimeout = time.Second }),
 			"raise publisher-timeout: the publisher's services started after monitor.publisher_timeout, although it still " + waitsLog + " [40/100 0s]\n"},
 
-		{"recovery clears the alarm", facts(after(time.Minute), active(AlarmWaiting)), "start clients STARTING\nclear services-waiting\n"},
+		{"recovery clears the alarm", facts(after(time.Minute), active(AlarmWaiting.Name)), "start clients STARTING\nclear services-waiting\n"},
 		{"gate closing again leaves a running service alone", facts(behind, in(Started)), ""},
 
 		{"override opens the gates", facts(behind, overridden(time.Minute)),
 			"start clients STARTING: gates overridden by ann\nraise gates-overridden: ann forced services to start without waiting for replication, until 2026-03-01T12:01:00Z\n"},
-		{"override has expired", facts(behind, overridden(time.Second), active(AlarmOverride)),
+		{"override has expired", facts(behind, overridden(time.Second), active(AlarmOverride.Name)),
 			"hold clients STARTING: " + waitsLog + "\nclear gates-overridden\n"},
 		{"override does not open a halted log", facts(halted, overridden(time.Minute)),
 			"hold clients STARTING: the control log cannot be applied: kind 99 is not known here\n" +
@@ -150,7 +150,7 @@ func TestPlan(t *testing.T) {
 		{"administrator stops a running service", facts(commanded, in(Started)), "stop clients STOPPING: Commanded Out of Service\n"},
 		{"administrator stops a starting service", facts(commanded, in(Starting)), "stop clients STOPPING: Commanded Out of Service\n"},
 		{"its removal stopped it, which has an alarm of its own", facts(commanded, func(f *Facts) { f.Cluster.Removed = true }), "hold clients STOPPED: Commanded Out of Service\n"},
-		{"let run again", facts(active(AlarmStopped + "clients")), "start clients STARTING\nclear service-stopped/clients\n"},
+		{"let run again", facts(active(AlarmStopped.Of("clients").ID())), "start clients STARTING\nclear service-stopped/clients\n"},
 
 		{"failed: waits for the retry", facts(failedOnce),
 			"raise service-failed/clients: port in use\nhold clients STARTING: failed: port in use; next attempt in 3s\n"},
@@ -167,7 +167,7 @@ func TestPlan(t *testing.T) {
 			"raise installation-incomplete: nodes run different releases (1.0 and 1.1): finish the upgrade\n"},
 		{"a node behind: installation incomplete", facts(in(Started), after(time.Minute), nodes(NodeFacts{Name: "a", Release: "1.0", CaughtUp: true}, NodeFacts{Name: "b", Release: "1.0", Why: "not reached"})),
 			"raise installation-incomplete: not caught up: b (not reached)\n"},
-		{"one release, all caught up: complete", facts(in(Started), after(time.Minute), nodes(NodeFacts{Name: "a", Release: "1.0", CaughtUp: true}, NodeFacts{Name: "b", Release: "1.0", CaughtUp: true}), active(AlarmIncomplete)),
+		{"one release, all caught up: complete", facts(in(Started), after(time.Minute), nodes(NodeFacts{Name: "a", Release: "1.0", CaughtUp: true}, NodeFacts{Name: "b", Release: "1.0", CaughtUp: true}), active(AlarmIncomplete.Name)),
 			"clear installation-incomplete\n"},
 	} {
 		t.Run(tc.name, func(t *testing.T) {

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/monitor/health"
 )
 
 // fallbackSlack is the time that a fallback gets beyond its schedule, for the start of the node's services.
@@ -13,7 +14,7 @@ const fallbackSlack = time.Minute
 
 // Planned reports whether an alarm is the expected effect of a drain, a graceful stop or an upgrade that is not overdue.
 // Each of them may take the allowance. reporter is the node that has raised the alarm.
-func (f HAFacts) Planned(reporter string, a Alarm, allowance time.Duration) bool {
+func (f HAFacts) Planned(reporter string, a health.Alarm, allowance time.Duration) bool {
 	if f.StaleReason != "" {
 		return false
 	}
@@ -26,20 +27,20 @@ func (f HAFacts) Planned(reporter string, a Alarm, allowance time.Duration) bool
 		return !slices.ContainsFunc(names, func(name string) bool { return !restarts(name) })
 	}
 
-	kind, subject, _ := strings.Cut(a.Name, "/")
+	_, subject, _ := strings.Cut(a.Name, "/")
 	switch {
-	case kind+"/" == AlarmFailedOver:
+	case a.Is(AlarmFailedOver):
 		return f.FallsBackOnSchedule(subject)
-	case kind+"/" == AlarmDraining:
+	case a.Is(AlarmDraining):
 		return f.Now.Sub(a.Since) < allowance
-	case kind == FaultNode, kind == FaultBehind:
+	case a.Is(AlarmDown), a.Is(alarmBehind):
 		return restarts(subject)
-	case kind == AlarmWaiting:
+	case a.Is(AlarmWaiting):
 		return restarts(reporter)
-	case kind == AlarmQuorumAtRisk:
+	case a.Is(AlarmQuorumAtRisk):
 		return slices.ContainsFunc(f.Nodes, func(n HANode) bool { return restarts(n.Name) }) &&
 			!slices.ContainsFunc(f.Logs, func(q Quorum) bool { return !allRestart(q.Missing) })
-	case kind == AlarmIncomplete:
+	case a.Is(AlarmIncomplete):
 		return slices.ContainsFunc(f.Nodes, func(n HANode) bool { return f.Now.Sub(n.Since) < allowance }) && allRestart(a.Nodes)
 	}
 	return false

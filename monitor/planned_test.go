@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"muster/fsm/cluster"
+	"muster/monitor/health"
 )
 
 func TestOnlyPlannedWorkIsExcused(t *testing.T) {
@@ -21,8 +22,8 @@ func TestOnlyPlannedWorkIsExcused(t *testing.T) {
 		"stale facts":          {down, func(f *HAFacts, _ *HANode) { f.StaleReason = "no leader" }, false},
 		"another node's fault": {"node-down/b", func(*HAFacts, *HANode) {}, false},
 		"full disk":            {"disk-space@a", func(*HAFacts, *HANode) {}, false},
-		"its vote is missing":  {AlarmQuorumAtRisk, func(*HAFacts, *HANode) {}, true},
-		"so is another":        {AlarmQuorumAtRisk, func(f *HAFacts, _ *HANode) { f.Logs[0].Missing = []string{"a", "b"} }, false},
+		"its vote is missing":  {AlarmQuorumAtRisk.Name, func(*HAFacts, *HANode) {}, true},
+		"so is another":        {AlarmQuorumAtRisk.Name, func(f *HAFacts, _ *HANode) { f.Logs[0].Missing = []string{"a", "b"} }, false},
 		"scheduled fallback":   {failedOver, func(_ *HAFacts, n *HANode) { n.Up = true }, true},
 		"overdue fallback":     {failedOver, func(f *HAFacts, n *HANode) { n.Up, f.Now = true, f.Now.Add(3*time.Minute) }, false},
 		"manual fallback":      {failedOver, func(f *HAFacts, n *HANode) { n.Up, f.AutoFallback = true, false }, false},
@@ -35,7 +36,7 @@ func TestOnlyPlannedWorkIsExcused(t *testing.T) {
 		}}
 		tc.change(&f, &f.Nodes[0])
 
-		if got := f.Planned("c", Alarm{Name: tc.alarm}, 10*time.Minute); got != tc.planned {
+		if got := f.Planned("c", health.Alarm{Name: tc.alarm}, 10*time.Minute); got != tc.planned {
 			t.Errorf("%s: planned is %t", name, got)
 		}
 	}

@@ -1,6 +1,7 @@
 package monitor
 
 import (
+	"muster/monitor/health"
 	"strings"
 	"time"
 )
@@ -70,26 +71,26 @@ func QuorumRisk(logs []Quorum) string {
 }
 
 // QuorumAlarms returns the alarm, if any, for a quorum that is lost, commits nothing or is at risk. It is pure.
-func QuorumAlarms(self string, now time.Time, logs []Quorum) []Alarm {
+func QuorumAlarms(self string, now time.Time, logs []Quorum) []health.Alarm {
 	for _, q := range logs {
 		if !q.Lost() {
 			continue
 		}
-		name := AlarmQuorumLost
+		lost := AlarmQuorumLost
 		if q.Messages {
-			name = AlarmMessageQuorumLost
+			lost = AlarmMessageQuorumLost
 		}
-		return []Alarm{{Name: name, Severity: Critical, Since: now.Add(-q.SinceLeaderContact), Reason: q.lostText(self)}} // raise only one alarm, even if both logs have lost quorum
+		return []health.Alarm{lost.AlarmSince(now.Add(-q.SinceLeaderContact), q.lostText(self))} // raise only one alarm, even if both logs have lost quorum
 	}
 	for _, q := range logs {
 		if q.SinceCommit > commitAlarmDelay && q.SinceLeaderContact <= maxContactGap && q.Spare() >= 0 && !q.Behind {
-			return []Alarm{{Name: AlarmNoCommit, Severity: Critical, Since: now.Add(-q.SinceCommit), Reason: q.noCommitText(now)}}
+			return []health.Alarm{AlarmNoCommit.AlarmSince(now.Add(-q.SinceCommit), q.noCommitText(now))}
 		}
 	}
 	for _, q := range logs {
 		if q.Spare() == 0 && len(q.Missing) > 0 && now.Sub(q.MissingSince) >= quorumAlarmDelay {
-			return []Alarm{{Name: AlarmQuorumAtRisk, Severity: Warning, Since: q.MissingSince,
-				Reason: textAlarmQuorumAtRisk.Text(QuorumRisk([]Quorum{q}), strings.Join(q.Missing, ", "))}}
+			reason := textAlarmQuorumAtRisk.Text(QuorumRisk([]Quorum{q}), strings.Join(q.Missing, ", "))
+			return []health.Alarm{AlarmQuorumAtRisk.AlarmSince(q.MissingSince, reason)}
 		}
 	}
 	return nil

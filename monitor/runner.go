@@ -12,6 +12,7 @@ import (
 
 	"muster/internal/process/panics"
 	"muster/internal/process/pause"
+	"muster/monitor/health"
 )
 
 // Source supplies the facts that a Runner passes to Plan. Its methods must not block.
@@ -48,7 +49,7 @@ func (t Timing) withDefaults() Timing {
 type Options struct {
 	Source         Source
 	Services       []Service // services to supervise; started in this order and stopped in reverse
-	Alarms         *Alarms
+	Alarms         *health.Alarms
 	Logger         *slog.Logger // if nil, slog.Default is used
 	Timing         Timing
 	Oldest, Newest uint32 // range of cluster versions that this binary supports
@@ -97,7 +98,7 @@ func NewRunner(o Options) *Runner {
 		o.Logger = slog.Default()
 	}
 	if o.Alarms == nil {
-		o.Alarms = NewAlarms(o.Logger)
+		o.Alarms = health.NewAlarms("", o.Logger)
 	}
 	r := &Runner{opts: o, poke: make(chan struct{}, 1), change: make(chan struct{}, 1), done: make(chan struct{}), planned: map[string]bool{}}
 	now := time.Now()

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"log/slog"
+	"muster/monitor/health"
 	"strings"
 	"sync"
 	"testing"
@@ -99,7 +100,7 @@ func (p *fakeService) set(fn func(*fakeService)) { p.mu.Lock(); defer p.mu.Unloc
 func startRunner(t *testing.T, w *fakeSource, services ...Service) *Runner {
 	t.Helper()
 	quiet := slog.New(slog.DiscardHandler)
-	r := NewRunner(Options{Source: w, Services: services, Alarms: NewAlarms(quiet), Logger: quiet, Oldest: 1, Newest: 1})
+	r := NewRunner(Options{Source: w, Services: services, Alarms: health.NewAlarms("", quiet), Logger: quiet, Oldest: 1, Newest: 1})
 	w.runner = r
 	r.Start()
 	t.Cleanup(func() {
@@ -163,7 +164,7 @@ func TestRunnerWaitsVisiblyAndRecovers(t *testing.T) {
 			t.Fatalf("ready: %v %q", ok, why)
 		}
 		alarms := r.opts.Alarms.Active()
-		if len(alarms) != 1 || alarms[0].Name != AlarmWaiting || alarms[0].IndexWanted != 1000 {
+		if len(alarms) != 1 || alarms[0].Name != AlarmWaiting.Name || alarms[0].IndexWanted != 1000 {
 			t.Fatalf("alarms are %+v", alarms)
 		}
 		if e := alarms[0].Estimate; e < 60*time.Second || e > 110*time.Second { // 800 to go at about 10 a second
@@ -267,7 +268,7 @@ func TestRunnerCancelsASlowStart(t *testing.T) {
 		if s := stateOf(r, "slow"); s.State != Stopped || s.Reason != ReasonCommanded {
 			t.Errorf("it is %+v", s)
 		}
-		if a := r.opts.Alarms.Active(); len(a) != 1 || a[0].Name != AlarmStopped+"slow" {
+		if a := r.opts.Alarms.Active(); len(a) != 1 || a[0].Name != AlarmStopped.Of("slow").ID() {
 			t.Errorf("a start that was called off raised %+v", a)
 		}
 	})
@@ -358,26 +359,26 @@ func TestRateMeter(t *testing.T) {
 
 func TestAlarms(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		a := NewAlarms(slog.New(slog.DiscardHandler))
+		a := health.NewAlarms("", slog.New(slog.DiscardHandler))
 		a.Clear("none")
-		a.Raise(Alarm{Name: "x", Reason: "one"})
+		a.Raise(health.Alarm{Name: "x", Reason: "one"})
 		since := a.Active()[0].Since
 		time.Sleep(time.Second)
-		a.Raise(Alarm{Name: "x", Reason: "two"})
+		a.Raise(health.Alarm{Name: "x", Reason: "two"})
 		if got := a.Active(); len(got) != 1 || got[0].Reason != "two" || !got[0].Since.Equal(since) {
 			t.Errorf("after an update: %+v", got)
 		}
 		if len(a.History()) != 1 {
 			t.Errorf("an update is in the history: %+v", a.History())
 		}
-		for range MaxHistory {
+		for range health.MaxHistory {
 			a.Clear("x")
-			a.Raise(Alarm{Name: "x"})
+			a.Raise(health.Alarm{Name: "x"})
 		}
-		if n := len(a.History()); n != MaxHistory {
+		if n := len(a.History()); n != health.MaxHistory {
 			t.Errorf("the history has %d events", n)
 		}
-		if raised, cleared := a.Counts(); raised != MaxHistory+1 || cleared != MaxHistory {
+		if raised, cleared := a.Counts(); raised != health.MaxHistory+1 || cleared != health.MaxHistory {
 			t.Errorf("counts are %d and %d", raised, cleared)
 		}
 	})

@@ -44,8 +44,7 @@ type Config struct {
 	// running. If nil, both are assumed.
 	CheckOtherLogs func(ctx context.Context, node uint32) (upToDate, serves bool)
 
-	Service func() string   // returns which critical service is not running and why, for health reports; may be nil
-	Notices func() []Notice // returns this node's local alarms, for health reports; may be nil
+	Service func() string // returns which critical service is not running and why, for health reports; may be nil
 
 	Timing Timing
 	Batch  func() Batch // returns the batching limits, called for each record; nil: DefaultBatch
@@ -238,15 +237,6 @@ type NodeHealth struct {
 	Since     time.Time          `json:"since,omitzero"`
 	Rollbacks []Rollback         `json:"put_back,omitempty"` // nodes known to have lost committed records, for example by a VM snapshot rollback
 	Service   string             `json:"service,omitempty"`  // which critical service of the node is not running, and why; empty if all run
-	Notices   []Notice           `json:"notices,omitempty"`
-}
-
-// Notice is a node-local alarm that the other nodes report too, so that it is visible on every node.
-type Notice struct {
-	Name     string    `json:"name"`
-	Severity string    `json:"severity"`
-	Reason   string    `json:"reason"`
-	Since    time.Time `json:"since"`
 }
 
 // Report is the result of comparing all nodes' table digests at the same log index.

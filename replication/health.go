@@ -167,9 +167,6 @@ func (g *Group) ownHealth() NodeHealth {
 	if g.cfg.Service != nil {
 		h.Service = g.cfg.Service()
 	}
-	if g.cfg.Notices != nil {
-		h.Notices = g.cfg.Notices()
-	}
 	return h
 }
 

@@ -18,7 +18,7 @@ import (
 	"muster/internal/security/certs"
 	"muster/internal/testutil/slow"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // TestCASettings tries every CA setting on every interface.
@@ -113,7 +113,7 @@ func testCASettings(t *testing.T) {
 		r.check(r.node.Router().Propose(operation.As(t.Context(), operation.Caller{Name: "local:0"}), e))
 	}
 	alarms := func() int {
-		return len(slices.DeleteFunc(r.node.Alarms().Active(), func(a monitor.Alarm) bool { return !strings.HasPrefix(a.Name, "ca-setting/") }))
+		return len(slices.DeleteFunc(r.node.Alarms().Active(), func(a health.Alarm) bool { return !strings.HasPrefix(a.Name, "ca-setting/") }))
 	}
 	r.await("both alarms", func() bool { return alarms() == 2 })
 	shown := map[string]string{}

@@ -23,7 +23,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/security/scram"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/presencestore"
 )
 
@@ -349,7 +349,7 @@ func TestServices(t *testing.T) { nodetest.Run(t, testServices) }
 
 func testServices(t *testing.T) {
 	s := newShell(t)
-	s.w.Alarms.Raise(monitor.Alarm{Name: "services-waiting", Severity: monitor.Warning, Reason: "waits", IndexNow: 4, IndexWanted: 9, Estimate: 5 * time.Second})
+	s.w.Alarms.Raise(health.Alarm{Name: "services-waiting", Severity: health.Warning, Reason: "waits", IndexNow: 4, IndexWanted: 9, Estimate: 5 * time.Second})
 	contains(t, s.must("services"), "client-connections", "[STARTING]", "waits for the control log", "[STARTED]", "services-waiting", "4/9", "5s")
 	contains(t, s.must("services", "list", "--json"), `"state": "STARTING"`, `"essential": true`)
 	contains(t, s.must("services", "stop", "client-connections"), "stop requested (log index ")
@@ -385,7 +385,7 @@ func TestAlarms(t *testing.T) { nodetest.Run(t, testAlarms) }
 func testAlarms(t *testing.T) {
 	s := newShell(t)
 	contains(t, s.must("alarms"), "no alarm on node1")
-	s.w.Alarms.Raise(monitor.Alarm{Name: "node-down/node2", Severity: monitor.Critical, Reason: "start it"})
+	s.w.Alarms.Raise(health.Alarm{Name: "node-down/node2", Severity: health.Critical, Reason: "start it"})
 	contains(t, s.must("alarms"), "node-down/node2", "critical", "start it")
 	s.w.Alarms.Clear("node-down/node2")
 	contains(t, s.must("alarms", "--history"), "raised   node-down/node2", "cleared  node-down/node2", "no alarm")

@@ -6,7 +6,6 @@ import (
 	"go/token"
 	"io/fs"
 	"path/filepath"
-	"regexp"
 	"strconv"
 	"strings"
 	"testing"
@@ -144,34 +143,5 @@ func sourceMetrics(t *testing.T) map[string]sourceMetric {
 	if len(all) < 100 {
 		t.Errorf("only %d metrics were found", len(all))
 	}
-	return all
-}
-
-var alarmName = regexp.MustCompile(`^[a-z]+(-[a-z]+)+/?$`)
-
-// alarmLiterals finds alarm names that are written as literals instead of coming from monitor.DeclareAlarm, with their files.
-func alarmLiterals(t *testing.T) map[string]string {
-	all := map[string]string{}
-	walkSource(t, func(path string, _ scope, n ast.Node) {
-		var names []ast.Expr
-		if keyed(n, "Severity") != nil && keyed(n, "Group") == nil && keyed(n, "Effect") == nil { // not a health check
-			names = append(names, keyed(n, "Name"))
-		}
-		if call, ok := n.(*ast.CallExpr); ok && len(call.Args) > 1 {
-			if id, ok := call.Fun.(*ast.Ident); ok && id.Name == "warn" { // the usual helper of an Alarms method
-				names = append(names, call.Args[0])
-			}
-		}
-		for id, value := range definitions(n) {
-			if strings.HasPrefix(strings.ToLower(id), "alarm") {
-				names = append(names, value)
-			}
-		}
-		for _, e := range names {
-			if name := literal(e); alarmName.MatchString(name) {
-				all[name] = path
-			}
-		}
-	})
 	return all
 }

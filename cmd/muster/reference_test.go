@@ -17,7 +17,6 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/fsm/config"
 	"muster/internal/fault"
-	"muster/monitor"
 	"muster/monitor/health"
 	"muster/replication"
 )
@@ -259,26 +258,28 @@ func portsPage(t *testing.T, p *page) {
 
 func alarmsPage(t *testing.T, p *page) {
 	p.line("# Alarm reference")
-	p.paragraph("`muster alarm list` and the console show the active alarms. An alarm that one node reports on behalf of another ends in `@NODE`.\n" +
+	p.paragraph("`muster alarm list` and the console show the active alarms of all nodes. An alarm with the scope `node` is about the node that raises it, and ends in `@NODE` on the other nodes.\n" +
 		"To receive them by webhook, email, syslog or SNMP, see [alarm notifications](../operator/alarms.md).")
-	p.table("Alarm", "Severity", "Cause and effect", "Remedy")
+	p.table("Alarm", "Severity", "Scope", "Cause and effect", "Remedy")
 	guide := guideLinks(t)
-	declared := map[string]bool{}
-	for _, a := range monitor.DeclaredAlarms() {
-		kind := monitor.AlarmKind(a.Name)
-		declared[kind] = true
-
-		remedy := a.Remedy
-		if links := guide[kind]; len(links) > 0 {
+	for _, c := range declaredAlarms() {
+		severity, remedy := string(c.Severity), c.Remedy
+		if c.Escalates {
+			severity += " or critical"
+		}
+		_, placeholder, _ := strings.Cut(c.Name, "/")
+		if command := remedyCommand(c.Of(placeholder).ActionOn("NODE"), "NODE"); command != "" {
+			remedy += " Command: " + code(command) + "."
+		}
+		if links := guide[c.Kind()]; len(links) > 0 {
 			remedy += " See " + strings.Join(links, "; ") + "."
 		}
-		p.row(code(a.Name), string(a.Severity), a.Cause, remedy)
+		p.row(code(c.Name), severity, string(c.Scope), strings.ReplaceAll(c.Effect, "%%", "%"), remedy)
 	}
-	for name, file := range alarmLiterals(t) {
-		if !declared[monitor.AlarmKind(name)] {
-			t.Errorf("%s raises the alarm %s: declare it with monitor.DeclareAlarm", file, name)
-		}
-	}
+}
+
+func declaredAlarms() []health.Condition {
+	return slices.DeleteFunc(health.Conditions(), func(c health.Condition) bool { return !c.IsAlarm() })
 }
 
 func metricsPage(t *testing.T, p *page) {

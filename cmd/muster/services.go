@@ -2,15 +2,12 @@ package main
 
 import (
 	"fmt"
-	"slices"
-	"strings"
 	"time"
 
 	"github.com/alecthomas/kong"
 
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
-	"muster/monitor"
 )
 
 type servicesCmd struct {
@@ -39,7 +36,7 @@ func (c *servicesListCmd) Run(a *app) error {
 		return err
 	}
 	fmt.Fprintln(a.out)
-	return printAlarms(a, s.Alarms)
+	return printAlarms(a.out, s.Node, s.Alarms, nil)
 }
 
 type overrideCmd struct {
@@ -55,59 +52,6 @@ func (c *overrideCmd) Run(a *app) error {
 		return change(a, adminapi.OpOverrideEnd, adminapi.OnNode{Node: c.Node}, "the override has ended")
 	}
 	return change(a, adminapi.OpOverrideSet, adminapi.Override{Node: c.Node, For: c.For, Reason: c.Reason}, "startup gates are overridden for "+c.For.String())
-}
-
-type alarmCmd struct {
-	List alarmsCmd `cmd:"" default:"withargs" help:"Show this node's alarms."`
-	kong.Plugins
-}
-
-type alarmsCmd struct {
-	History bool `help:"Include the alarm history, oldest first."`
-	JSON    bool `help:"Print JSON."`
-}
-
-// Run shows alarms.
-func (c *alarmsCmd) Run(a *app) error {
-	got, err := call(a, adminapi.OpAlarmList, operation.None{})
-	if err != nil {
-		return err
-	}
-	if c.JSON {
-		return printJSON(a.out, got)
-	}
-	if c.History {
-		for _, e := range got.History {
-			verb := "cleared"
-			if e.Raised {
-				verb = "raised "
-			}
-			fmt.Fprintf(a.out, "%s  %s  %s: %s\n", clock(e.At), verb, e.Alarm.Name, e.Alarm.Reason)
-		}
-		fmt.Fprintln(a.out)
-	}
-	if len(got.Active) == 0 {
-		fmt.Fprintf(a.out, "no alarm on %s\n", got.Node)
-		return nil
-	}
-	return printAlarms(a, got.Active)
-}
-
-// printAlarms shows what is critical first.
-func printAlarms(a *app, list []monitor.Alarm) error {
-	slices.SortStableFunc(list, func(a, b monitor.Alarm) int { return strings.Compare(string(a.Severity), string(b.Severity)) }) // "critical" before "warning"
-	t := newTable(a.out, "ALARM", "SEVERITY", "SINCE", "INDEX", "LEFT", "REASON")
-	for _, m := range list {
-		index, left := "-", "-"
-		if m.IndexWanted > 0 {
-			index = fmt.Sprintf("%d/%d", m.IndexNow, m.IndexWanted)
-		}
-		if m.Estimate > 0 {
-			left = m.Estimate.String()
-		}
-		t.row(m.Name, string(m.Severity), clock(m.Since), index, left, m.Reason)
-	}
-	return t.flush()
 }
 
 type sessionsCmd struct {

@@ -14,7 +14,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/security/certs"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -160,7 +159,7 @@ func (r *accessRig) namesInAlarms() {
 	} {
 		r.check(r.node.Router().Propose(ctx, config.SetEntry(name, value, 0)))
 		r.await("the alarm for "+name, func() bool {
-			return slices.ContainsFunc(r.node.Alarms().Active(), func(a monitor.Alarm) bool {
+			return slices.ContainsFunc(r.node.Alarms().Active(), func(a health.Alarm) bool {
 				return a.Name == "ca-setting/"+name && strings.Contains(a.Reason, name)
 			})
 		})

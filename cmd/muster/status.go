@@ -98,11 +98,11 @@ func printStatus(a *app, s adminapi.Status) error {
 		return err
 	}
 	fmt.Fprintln(a.out)
-	if err := printCertificates(a, s.Certs); err != nil || len(s.Alarms) == 0 {
+	if err := printCertificates(a, s.Certs); err != nil || len(s.Alarms)+len(s.Silent) == 0 {
 		return err
 	}
 	fmt.Fprintln(a.out)
-	return printAlarms(a, s.Alarms)
+	return printAlarms(a.out, s.Node, s.Alarms, s.Silent)
 }
 
 func printNodes(out io.Writer, nodes []adminapi.ReplicationNode) error {

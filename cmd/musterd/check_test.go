@@ -14,7 +14,6 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/network/xmppclient"
 	"muster/internal/testutil/slow"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -86,7 +85,7 @@ func testCheckCoversEveryNode(t *testing.T) {
 		r.call(0, http.MethodGet, "/check", nil, &report)
 		return report
 	}
-	r.nodes[1].Alarms().Raise(monitor.Alarm{Name: "local-only", Severity: monitor.Warning, Reason: "not relayed"})
+	r.nodes[1].Alarms().Raise(health.Alarm{Name: "local-only", Severity: health.Warning, Reason: "not relayed"})
 	if report := check(); !report.Status.Bad() || !slices.ContainsFunc(report.Results, func(one health.Result) bool { return one.Title == "Alarm local-only is active on n2" }) {
 		t.Errorf("another node's alarm is missing: %+v", report)
 	}

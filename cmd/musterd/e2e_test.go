@@ -25,6 +25,7 @@ import (
 	"muster/internal/security/certs"
 	"muster/internal/testutil/slow"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 	"muster/replication/backup"
 	"muster/replication/pki"
@@ -412,7 +413,7 @@ func testPublisherTimeout(t *testing.T) {
 	r.ready(0)
 	var alarms adminapi.Alarms
 	r.call(0, http.MethodGet, "/alarms", nil, &alarms)
-	if !slices.ContainsFunc(alarms.Active, func(a monitor.Alarm) bool { return a.Name == monitor.AlarmTimeout }) {
+	if !slices.ContainsFunc(alarms.Active, func(a health.Alarm) bool { return a.Name == monitor.AlarmTimeout.Name }) {
 		t.Errorf("alarms: %+v", alarms.Active)
 	}
 	alice := r.login(0, "alice", false)

@@ -61,7 +61,7 @@ func (n *network) slowest(at *nodetest.Host, fault func()) (worst time.Duration)
 
 func (n *network) alarmsOf(h *nodetest.Host) (names []string) {
 	for _, a := range h.Node().Alarms().Active() {
-		if monitor.AlarmKind(a.Name) != "certificate" { // the simulation's certificate covers no service domain
+		if !a.Is(monitor.AlarmCertificate) { // the simulation's certificate covers no service domain
 			names = append(names, a.Name)
 		}
 	}
@@ -425,7 +425,7 @@ func TestNodeThatFallsBehind(t *testing.T) {
 				n.Play([]string{"snapshot n1", "heal", "wait 15s"})
 				n.expectVerdict(behind, false, "node n3 is behind in replication: the message log")
 				n.awaitAlarm(n1, "node-behind/n3", true, 5*time.Second)
-				n.awaitAlarm(behind, monitor.AlarmWaiting, true, 10*time.Second)
+				n.awaitAlarm(behind, monitor.AlarmWaiting.Name, true, 10*time.Second)
 				if served := n.served("n3"); served == "n3" || behind.Ready() {
 					t.Errorf("its users are served by %s, and its services run: %v", served, behind.Ready())
 				}
@@ -434,7 +434,7 @@ func TestNodeThatFallsBehind(t *testing.T) {
 				}
 				n.Until("the copy has arrived", 2*time.Minute, func() bool { return behind.Node().Verdict().Ready })
 				n.recover()
-				n.awaitAlarm(behind, monitor.AlarmWaiting, false, 5*time.Second)
+				n.awaitAlarm(behind, monitor.AlarmWaiting.Name, false, 5*time.Second)
 				n.awaitAlarm(n1, "node-behind/n3", false, 5*time.Second)
 			})
 		})

@@ -14,6 +14,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/testutil/slow"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 )
 
@@ -79,7 +80,7 @@ func TestBothLogsHaveFiveVoters(t *testing.T) {
 		agree(c, "five voters of five", control, 5, 0)
 		agree(c, "another message voter", messages, 5, 0)
 		c.Until("the removed node to be told", time.Minute, func() bool {
-			return slices.ContainsFunc(voter.Node().Alarms().Active(), func(a monitor.Alarm) bool { return a.Name == "node-removed" })
+			return slices.ContainsFunc(voter.Node().Alarms().Active(), func(a health.Alarm) bool { return a.Name == "node-removed" })
 		})
 		c.Until("the removed node to take no clients any more", time.Minute, func() bool {
 			return slices.ContainsFunc(voter.Node().Runner().Report(), func(r monitor.ServiceStatus) bool {
@@ -111,7 +112,7 @@ func TestRemovedLeaders(t *testing.T) {
 				agree(c, "one voter", []*replication.Group{stays.Node().Group()}, 1, 0)
 				agree(c, "one message voter", []*replication.Group{stays.Node().Messages()}, 1, 0)
 				c.Until("the removed node to be told", time.Minute, func() bool {
-					return slices.ContainsFunc(goes.Node().Alarms().Active(), func(a monitor.Alarm) bool { return a.Name == "node-removed" })
+					return slices.ContainsFunc(goes.Node().Alarms().Active(), func(a health.Alarm) bool { return a.Name == "node-removed" })
 				})
 				goes.Kill(0)
 				equalTables(t, stays.Node())

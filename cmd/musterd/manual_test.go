@@ -1,16 +1,17 @@
 package main
 
 import (
+	"slices"
 	"testing"
 
 	"muster/docs"
 	"muster/edges/http/console"
 	"muster/edges/http/console/manual"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 func TestEveryAlarmHasHelp(t *testing.T) {
-	alarms := monitor.DeclaredAlarms()
+	alarms := slices.DeleteFunc(health.Conditions(), func(c health.Condition) bool { return !c.IsAlarm() })
 	if len(alarms) < 100 {
 		t.Fatalf("only %d alarms are declared", len(alarms))
 	}

@@ -12,7 +12,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/outside"
 	"muster/internal/process/pause"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // watchPause is how often a node asks all servers of the directory whether they are there.
@@ -79,22 +79,17 @@ func (d *Directory) tell(p *plan) {
 			}
 		}
 	}
-	d.mu.Lock()
-	defer d.mu.Unlock()
-	switch {
-	case len(away) > 0:
-		a := monitor.Alarm{Name: Alarm, Severity: monitor.Warning, Since: since,
-			Reason: textDirectoryAwaySome.Text(strings.Join(away, "; "))}
-		if len(away) == len(status.Servers) {
-			a.Severity, a.Stage = monitor.Critical, 1
-			a.Reason = textDirectoryAwayAll.Text(strings.Join(away, "; "))
-		}
-		d.o.Alarms.Raise(a)
-		d.alarmed = true
-	case d.alarmed:
-		d.o.Alarms.Clear(Alarm)
-		d.alarmed = false
+	if len(away) == 0 {
+		d.o.Alarms.Clear(Alarm.ID())
+		return
 	}
+
+	a := Alarm.AlarmSince(since, textDirectoryAwaySome.Text(strings.Join(away, "; ")))
+	if len(away) == len(status.Servers) {
+		a.Severity, a.Stage = health.Critical, 1
+		a.Reason = textDirectoryAwayAll.Text(strings.Join(away, "; "))
+	}
+	d.o.Alarms.Raise(a)
 }
 
 // plainly returns what is behind a fault: administrators are told the cause, not what people hear.

@@ -22,7 +22,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/person"
 	"muster/internal/outside"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // Limits of what log-ins ask of the directory.
@@ -39,7 +39,7 @@ func init() { ber.MaxPacketLengthBytes = maxAnswer }
 type Options struct {
 	Live    *config.Live
 	Secret  func() (string, error) // the password of the account that searches; "": none is set
-	Alarms  *monitor.Alarms        // hears of servers that do not answer; nil: nobody does
+	Alarms  *health.Alarms         // hears of servers that do not answer; nil: nobody does
 	Outside *outside.Hub           // nil: failures are tracked by this Directory alone
 	Logger  *slog.Logger           // nil: slog.Default
 
@@ -71,7 +71,6 @@ type Directory struct {
 
 	mu      sync.Mutex
 	current *plan
-	alarmed bool
 }
 
 // New returns the directory.

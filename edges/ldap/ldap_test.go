@@ -12,7 +12,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/testutil/loopback"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 const (
@@ -38,14 +38,14 @@ type world struct {
 	*Directory
 	t      *testing.T
 	rig    *fsmtest.Rig
-	alarms *monitor.Alarms
+	alarms *health.Alarms
 }
 
 func newWorld(t *testing.T, settings ...string) *world {
 	t.Helper()
 	rig := fsmtest.New(t, cluster.Module(), config.Module())
 	rig.Must(cluster.InitEntry(cluster.Init{ID: "0123456789abcdef0123456789abcdef", Name: "test", CACert: []byte("x"), Node: cluster.Member{Name: "n1", ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}}))
-	w := &world{t: t, rig: rig, alarms: monitor.NewAlarms(nil)}
+	w := &world{t: t, rig: rig, alarms: health.NewAlarms("", nil)}
 	w.Directory = New(Options{Live: config.NewLive(rig.M, 1), Secret: func() (string, error) { return "search", nil }, Alarms: w.alarms, Dial: loopback.Of(t).Dial})
 	w.set("ldap.base", "dc=corp", "ldap.bind_dn", bindDN)
 	w.set(settings...)
@@ -151,7 +151,7 @@ func TestFailover(t *testing.T) {
 			t.Fatal("a dead first server:", err)
 		}
 		w.watch(t.Context())
-		if a := w.alarms.Active(); len(a) != 1 || a[0].Severity != monitor.Warning || !strings.Contains(a[0].Reason, dead.Addr().String()) {
+		if a := w.alarms.Active(); len(a) != 1 || a[0].Severity != health.Warning || !strings.Contains(a[0].Reason, dead.Addr().String()) {
 			t.Errorf("alarms with a dead first server: %+v", a)
 		}
 		f.drop()
@@ -166,7 +166,7 @@ func TestFailover(t *testing.T) {
 			t.Error("what is remembered is good while no server answers:", err)
 		}
 		w.watch(t.Context())
-		if a := w.alarms.Active(); len(a) != 1 || a[0].Severity != monitor.Critical {
+		if a := w.alarms.Active(); len(a) != 1 || a[0].Severity != health.Critical {
 			t.Errorf("alarms without any server: %+v", a)
 		}
 		f.silence(false)

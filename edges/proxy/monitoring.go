@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 const (
@@ -27,14 +27,14 @@ func (t *Trust) reject(peer netip.Addr, port uint16, err error) {
 	}
 }
 
-// Alarms implements monitor.Reporter.
-func (t *Trust) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (t *Trust) Alarms() []health.Alarm {
 	last := t.lastRejection.Load()
 	if last == nil || time.Since(last.at) > alarmPeriod || !t.requiresHeader(last.peer, last.port) {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmHeader, Severity: monitor.Warning, Reason: textProxyHeader.Text(
-		last.peer, last.port)}}
+	return []health.Alarm{alarmHeader.Alarm(textProxyHeader.Text(
+		last.peer, last.port))}
 }
 
 // Metrics implements metric.Source.

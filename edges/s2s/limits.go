@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"muster/fsm/config"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/stanza"
 )
 
@@ -157,15 +157,14 @@ func (s *Server) crowded(in *incoming, domain string) error {
 	return &streamEnd{stanza.StreamPolicyViolation, "too many streams from " + domain}
 }
 
-// Alarms implements monitor.Reporter: who sends too much.
-func (s *Server) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter: who sends too much.
+func (s *Server) Alarms() (all []health.Alarm) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, p := range s.peers {
 		p.mu.Lock()
 		if p.trouble != "" && time.Since(p.told) < tellFor {
-			all = append(all, monitor.Alarm{Name: alarmLimited + p.domain, Severity: monitor.Warning,
-				Reason: textServerLimited.Text(p.domain, p.trouble)})
+			all = append(all, alarmLimited.Of(p.domain).Alarm(textServerLimited.Text(p.domain, p.trouble)))
 		}
 		p.mu.Unlock()
 	}

@@ -28,6 +28,7 @@ import (
 	"muster/internal/process/panics"
 	"muster/internal/process/pause"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -119,7 +120,7 @@ var (
 	_ edges.Drainable = (*Server)(nil)
 	_ metric.Source   = (*Server)(nil)
 
-	_ monitor.Reporter = (*Server)(nil)
+	_ health.Reporter = (*Server)(nil)
 )
 
 // Name implements monitor.Service.

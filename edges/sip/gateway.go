@@ -18,7 +18,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/process/metric"
 	"muster/internal/sip/pidf"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
@@ -326,33 +326,28 @@ func (s *service) report(u jid.JID, d *pidf.Document, expires time.Duration) {
 	}
 }
 
-// Alarms implements monitor.Reporter.
-func (s *service) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (s *service) Alarms() (all []health.Alarm) {
 	all = append(s.control.Alarms(), s.phone.Alarms()...)
 	if s.Live.Bool(stack.SetGatewayTLS) && s.Live.String(stack.SetGateways) != "" && s.Addresses[keyTLS] == "" && s.Addresses[keyMutual] == "" {
-		all = append(all, monitor.Alarm{Name: alarmGatewayTLS, Severity: monitor.Warning,
-			Reason: textSipGatewayTls.Text()})
+		all = append(all, alarmGatewayTLS.Alarm(textSipGatewayTls.Text()))
 	}
 	return append(all, s.gateways.alarms()...)
 }
 
-func (g *gateways) alarms() (all []monitor.Alarm) {
+func (g *gateways) alarms() (all []health.Alarm) {
 	g.mu.Lock()
 	defer g.mu.Unlock()
 	for at, h := range g.hosts {
 		switch {
 		case h.down && h.unsent != nil:
-			all = append(all, monitor.Alarm{Name: alarmGateway + at, Severity: monitor.Warning, Since: h.since,
-				Reason: textSipGatewayUnreachable.Text(at, h.unsent.Error())})
+			all = append(all, alarmGateway.Of(at).AlarmSince(h.since, textSipGatewayUnreachable.Text(at, h.unsent.Error())))
 		case h.down:
-			all = append(all, monitor.Alarm{Name: alarmGateway + at, Severity: monitor.Warning, Since: h.since,
-				Reason: textSipGatewaySilent.Text(at)})
+			all = append(all, alarmGateway.Of(at).AlarmSince(h.since, textSipGatewaySilent.Text(at)))
 		case !h.failing.IsZero() && time.Since(h.failing) >= failingTime:
-			all = append(all, monitor.Alarm{Name: alarmGateway + at, Severity: monitor.Warning, Since: h.failing,
-				Reason: textSipGatewayUnavailable.Text(at)})
+			all = append(all, alarmGateway.Of(at).AlarmSince(h.failing, textSipGatewayUnavailable.Text(at)))
 		case h.refused != "":
-			all = append(all, monitor.Alarm{Name: alarmGateway + at, Severity: monitor.Warning,
-				Reason: textSipGatewayRejected.Text(at, h.refused)})
+			all = append(all, alarmGateway.Of(at).Alarm(textSipGatewayRejected.Text(at, h.refused)))
 		}
 	}
 	return all

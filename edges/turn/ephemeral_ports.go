@@ -9,10 +9,10 @@ import (
 	"muster/monitor/health"
 )
 
-var ruleRange = health.Declare(health.Rule{Name: "turn-range", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
-	Passed: "The TURN relay ports of %s are outside its ephemeral port range", Failed: "The TURN relay ports of %s overlap its ephemeral port range",
-	Problem: "TURN users could send packets to unrelated UDP sockets of the node, such as those for DNS queries.",
-	Fix:     "Change turn.relay_ports or net.ipv4.ip_local_port_range so that they do not overlap."})
+var ruleRange = health.Declare(health.Condition{Name: "turn-range", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
+	Passed: "The TURN relay ports of %s are outside its ephemeral port range", Title: "The TURN relay ports of %s overlap its ephemeral port range",
+	Effect: "TURN users could send packets to unrelated UDP sockets of the node, such as those for DNS queries.",
+	Remedy: "Change turn.relay_ports or net.ipv4.ip_local_port_range so that they do not overlap."})
 
 // ephemeralPorts returns the first and last port that the kernel assigns; zeros if they are unknown.
 func ephemeralPorts() (ports [2]uint16) {

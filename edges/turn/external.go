@@ -14,9 +14,9 @@ import (
 	"muster/monitor/health"
 )
 
-var ruleExternal = health.Declare(health.Rule{Name: "turn-external", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
-	Passed: "The STUN or TURN server %s accepts requests", Failed: "The STUN or TURN server %s failed the test",
-	Problem: "Calls that need this server may fail.", Fix: "Check that the server is running, that the nodes can reach it, and that it has the same shared secret."})
+var ruleExternal = health.Declare(health.Condition{Name: "turn-external", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
+	Passed: "The STUN or TURN server %s accepts requests", Title: "The STUN or TURN server %s failed the test",
+	Effect: "Calls that need this server may fail.", Remedy: "Check that the server is running, that the nodes can reach it, and that it has the same shared secret."})
 
 func (s *service) checkExternal(ctx context.Context) ([]health.Result, error) {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)

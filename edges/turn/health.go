@@ -20,9 +20,9 @@ import (
 // probeTimeout is below the limit for all checks, so that a failure is reported with its cause.
 const probeTimeout = 9 * time.Second
 
-var ruleRelay = health.Declare(health.Rule{Name: "turn-relay", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
-	Passed: "The TURN server of %s relays packets", Failed: "The TURN server of %s failed the relay test",
-	Problem: "Calls that need this relay may fail.", Fix: "Run muster status turn, and allow the TURN ports and the relay port range between the nodes."})
+var ruleRelay = health.Declare(health.Condition{Name: "turn-relay", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
+	Passed: "The TURN server of %s relays packets", Title: "The TURN server of %s failed the relay test",
+	Effect: "Calls that need this relay may fail.", Remedy: "Run muster status turn, and allow the TURN ports and the relay port range between the nodes."})
 
 // Checks implements health.Checker.
 func (s *service) Checks() (all []health.Check) {
@@ -46,7 +46,7 @@ func (s *service) checkRelays(ctx context.Context) ([]health.Result, error) {
 		probes.Go(func() {
 			err := panics.Call(s.n.Logger, "turn_panicked", func() error { return s.probeNode(ctx, n, slices.Concat(nodes[i+1:], nodes[:i+1])) })
 			if results[i] = ruleRelay.Result(err == nil, n.Name); err != nil {
-				results[i] = results[i].Because(err.Error()).Explaining(alarmListen + "@" + n.Name)
+				results[i] = results[i].Because(err.Error()).Explaining(alarmListen.ID() + "@" + n.Name)
 			}
 		})
 	}

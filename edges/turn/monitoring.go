@@ -7,22 +7,26 @@ import (
 	"muster/internal/model/turnnode"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
-	alarmListen = monitor.DeclareAlarm("turn-listen", monitor.Warning,
-		"The built-in TURN server cannot listen on this node, so it is not advertised. If only the TLS port fails, UDP and TCP still work.",
-		"Free the port, or correct `turn.addresses`, `turn.port` and `turn.tls_port`. The node retries every second.")
-	alarmPorts = monitor.DeclareAlarm("turn-ports", monitor.Warning,
-		"A TURN allocation was refused within the last five minutes, because no relay port could be opened.",
-		"Widen `turn.relay_ports`, or look for `turn_bind_failed` in the log.")
-	alarmQuota = monitor.DeclareAlarm("turn-quota", monitor.Warning,
-		"A TURN allocation was refused within the last five minutes, because the node's quota was reached.",
-		"Raise `turn.node_allocations`, or enable TURN on more nodes.")
-	alarmBandwidth = monitor.DeclareAlarm("turn-bandwidth", monitor.Warning,
-		"Relayed packets were dropped within the last five minutes, because the node's bandwidth quota was reached.",
-		"Raise `turn.node_bandwidth`, or enable TURN on more nodes.")
+	alarmListen = health.DeclareAlarm(health.Condition{Name: "turn-listen", Scope: health.Node, Severity: health.Warning,
+		Title: "The TURN server cannot listen", Page: "integrations/turn",
+		Effect: "The built-in TURN server cannot listen on this node, so it is not advertised. If only the TLS port fails, UDP and TCP still work.",
+		Remedy: "Free the port, or correct `turn.addresses`, `turn.port` and `turn.tls_port`. The node retries every second."})
+	alarmPorts = health.DeclareAlarm(health.Condition{Name: "turn-ports", Scope: health.Node, Severity: health.Warning,
+		Title: "No TURN relay port is available", Page: "integrations/turn",
+		Effect: "A TURN allocation was refused within the last five minutes, because no relay port could be opened.",
+		Remedy: "Widen `turn.relay_ports`, or look for `turn_bind_failed` in the log."})
+	alarmQuota = health.DeclareAlarm(health.Condition{Name: "turn-quota", Scope: health.Node, Severity: health.Warning,
+		Title: "The TURN allocation quota is reached", Page: "integrations/turn",
+		Effect: "A TURN allocation was refused within the last five minutes, because the node's quota was reached.",
+		Remedy: "Raise `turn.node_allocations`, or enable TURN on more nodes."})
+	alarmBandwidth = health.DeclareAlarm(health.Condition{Name: "turn-bandwidth", Scope: health.Node, Severity: health.Warning,
+		Title: "The TURN bandwidth quota is reached", Page: "integrations/turn",
+		Effect: "Relayed packets were dropped within the last five minutes, because the node's bandwidth quota was reached.",
+		Remedy: "Raise `turn.node_bandwidth`, or enable TURN on more nodes."})
 
 	textListen    = phrase.New("alarm.turn-listen", "the TURN server cannot listen and is not advertised: %s; check turn.addresses, turn.port and turn.tls_port")
 	textTLS       = phrase.New("alarm.turn-tls", "TURN over TLS cannot listen and is not advertised: %s; check turn.tls_port")
@@ -59,19 +63,19 @@ func (s *service) listenFailure() string {
 	return ""
 }
 
-// Alarms implements monitor.Reporter. A user's own quota raises none, because any user could trigger it.
-func (s *service) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter. A user's own quota raises none, because any user could trigger it.
+func (s *service) Alarms() (all []health.Alarm) {
 	if reason := s.listenFailure(); reason != "" {
-		all = append(all, monitor.Alarm{Name: alarmListen, Severity: monitor.Warning, Reason: reason})
+		all = append(all, alarmListen.Alarm(reason))
 	}
 	if s.noPort.active(s.counters.NoPort.Load()) {
-		all = append(all, monitor.Alarm{Name: alarmPorts, Severity: monitor.Warning, Reason: textPorts.Text()})
+		all = append(all, alarmPorts.Alarm(textPorts.Text()))
 	}
 	if s.nodeQuota.active(s.counters.NodeQuota.Load()) {
-		all = append(all, monitor.Alarm{Name: alarmQuota, Severity: monitor.Warning, Reason: textQuota.Text()})
+		all = append(all, alarmQuota.Alarm(textQuota.Text()))
 	}
 	if s.nodeRate.active(s.counters.NodeRate.Load()) {
-		all = append(all, monitor.Alarm{Name: alarmBandwidth, Severity: monitor.Warning, Reason: textBandwidth.Text()})
+		all = append(all, alarmBandwidth.Alarm(textBandwidth.Text()))
 	}
 	return all
 }

@@ -9,7 +9,6 @@ import (
 	"muster/auth/history"
 	"muster/fsm/fsmtest"
 	"muster/internal/testutil/xmpptest"
-	"muster/monitor"
 )
 
 // The documented lockout thresholds.
@@ -28,8 +27,9 @@ func (f *fixture) guess(n int) {
 
 // TestBruteForce goes through the whole server (S13): the reasons that clients get, the alarm, the log, the history.
 func TestBruteForce(t *testing.T) {
-	book, alarms := history.New(fsmtest.NewStore()), monitor.NewAlarms(nil)
-	f := startWithAuth(t, func(_ *Options, o *auth.Options) { o.History, o.Alarms = book, alarms })
+	book := history.New(fsmtest.NewStore())
+	f := startWithAuth(t, func(_ *Options, o *auth.Options) { o.History = book })
+	alarms := f.srv.o.Auth.Alarms
 	f.set("c2s.unlimited_networks", "")
 	try := func(user, password string) string {
 		c := f.dial()
@@ -53,17 +53,16 @@ func TestBruteForce(t *testing.T) {
 		t.Errorf("somebody who was never there: %s", got)
 	}
 	f.online("bob", "laptop") // who was there before
-	active := alarms.Active()
+	active := alarms()
 	if len(active) != 1 || !strings.Contains(active[0].Reason, "muster login unlock 127.0.0.1") {
 		t.Errorf("alarms %+v", active)
 	}
-	if f.srv.o.Auth.Unlock("127.0.0.1") == 0 || len(alarms.Active()) != 0 {
-		t.Errorf("after unlocking: %+v", alarms.Active())
+	if f.srv.o.Auth.Unlock("127.0.0.1") == 0 || len(alarms()) != 0 {
+		t.Errorf("after unlocking: %+v", alarms())
 	}
 	f.guess(accountLimit)
-	f.srv.o.Auth.Unlock("nobody") // updates the alarms
-	if len(alarms.Active()) != 1 || strings.Contains(alarms.Active()[0].Name, "@") || !strings.Contains(alarms.Active()[0].Reason, "alice@"+testDomain) {
-		t.Errorf("alarms about an account that is guessed: %+v", alarms.Active())
+	if len(alarms()) != 1 || strings.Contains(alarms()[0].Name, "@") || !strings.Contains(alarms()[0].Reason, "alice@"+testDomain) {
+		t.Errorf("alarms about an account that is guessed: %+v", alarms())
 	}
 	f.online("alice", "desk")
 	if logs := f.logs.String(); !strings.Contains(logs, "login_failed") || !strings.Contains(logs, "address=127.0.0.1") || !strings.Contains(logs, "wrong password") ||

@@ -15,15 +15,16 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // A retention change that would delete existing data waits for retention.grace.
 
 var (
-	alarmPending = monitor.DeclareAlarm("retention-pending", monitor.Warning,
-		"Existing messages, compliance records or files will be deleted when the grace period (`retention.grace`) ends. A retention setting or rule was changed, a user joined a group that has a retention rule, a legal hold was released, or the cluster was restored from a backup.",
-		"See how much data will be deleted with `muster retention pending`. If the deletion is not intended, run `muster retention cancel NAME`.")
+	alarmPending = health.DeclareAlarm(health.Condition{Name: "retention-pending", Scope: health.Cluster, Severity: health.Warning,
+		Title: "A retention change will delete existing data", Page: "compliance/retention", Action: "retention.pending",
+		Effect: "Existing messages, compliance records or files will be deleted when the grace period (`retention.grace`) ends. A retention setting or rule was changed, a user joined a group that has a retention rule, a legal hold was released, or the cluster was restored from a backup.",
+		Remedy: "See how much data will be deleted. If the deletion is not intended, run `muster retention cancel NAME`."})
 
 	textAlarmPending = phrase.New("alarm.retention-pending", "existing data will be deleted starting at %s because of %s; check it with muster retention pending, and stop it with muster retention cancel")
 	textNonePending  = phrase.New("retention.none-pending", "No deletion is pending.")
@@ -117,13 +118,13 @@ func (f *Feature) waiting() (names []string, since []time.Time) {
 	return names, since
 }
 
-func (f *Feature) graceAlarms() []monitor.Alarm {
+func (f *Feature) graceAlarms() []health.Alarm {
 	names, since := f.waiting()
 	if len(names) == 0 {
 		return nil
 	}
 	first := slices.MinFunc(since, time.Time.Compare).Add(f.grace())
-	return []monitor.Alarm{{Name: alarmPending, Severity: monitor.Warning, Reason: textAlarmPending.Text(stamp(first), strings.Join(names[:min(len(names), 10)], ", "))}}
+	return []health.Alarm{alarmPending.Alarm(textAlarmPending.Text(stamp(first), strings.Join(names[:min(len(names), 10)], ", ")))}
 }
 
 func (f *Feature) graceMetric() metric.Sample {

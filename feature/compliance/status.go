@@ -10,7 +10,7 @@ import (
 	"muster/internal/admin/complianceapi"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 const (
@@ -19,15 +19,18 @@ const (
 )
 
 var (
-	alarmOff = monitor.DeclareAlarm("compliance-off", monitor.Warning,
-		"Compliance recording of messages was switched off within the last 24 hours.",
-		"If that was not intended, set `compliance.enabled` to true. The audit log shows who changed it.")
-	alarmLost = monitor.DeclareAlarm("compliance-lost", monitor.Critical,
-		"Within the last 24 hours, a MUC room join, a room leave, a file download, a call or a stopped attempt could not be written to the compliance record.",
-		"Restore quorum among the nodes that store messages. The server log lists each missing event as `compliance_record_lost`.")
-	alarmHold = monitor.DeclareAlarm("compliance-hold", monitor.Warning,
-		"A legal hold has been copying archived messages into the compliance record for more than an hour. Until the copy is complete, no messages or files are deleted.",
-		"Wait if the message archive is large. Otherwise look for `compliance_maintenance_interrupted` in the nodes' logs.")
+	alarmOff = health.DeclareAlarm(health.Condition{Name: "compliance-off", Scope: health.Cluster, Severity: health.Warning,
+		Title: "The compliance record was switched off", Page: "settings?search=compliance.enabled",
+		Effect: "Compliance recording of messages was switched off within the last 24 hours.",
+		Remedy: "If that was not intended, set `compliance.enabled` to true. The audit log shows who changed it."})
+	alarmLost = health.DeclareAlarm(health.Condition{Name: "compliance-lost", Scope: health.Node, Severity: health.Critical,
+		Title: "Events are missing from the compliance record", Page: "compliance",
+		Effect: "Within the last 24 hours, a MUC room join, a room leave, a file download, a call or a stopped attempt could not be written to the compliance record.",
+		Remedy: "Restore quorum among the nodes that store messages. The server log lists each missing event as `compliance_record_lost`."})
+	alarmHold = health.DeclareAlarm(health.Condition{Name: "compliance-hold", Scope: health.Cluster, Severity: health.Warning,
+		Title: "A legal hold is still copying archived messages", Page: "compliance/holds",
+		Effect: "A legal hold has been copying archived messages into the compliance record for more than an hour. Until the copy is complete, no messages or files are deleted.",
+		Remedy: "Wait if the message archive is large. Otherwise look for `compliance_maintenance_interrupted` in the nodes' logs."})
 
 	textAlarmOff  = phrase.New("alarm.compliance-off", "the compliance record was switched off at %s, so messages are no longer recorded; set compliance.enabled to true if that was not intended")
 	textAlarmLost = phrase.New("alarm.compliance-lost", "room joins, leaves, file downloads, calls or stopped attempts are missing from the compliance record (%d); see compliance_record_lost in this node's log")
@@ -51,18 +54,18 @@ func (f *Feature) status(ctx context.Context, _ *complianceapi.None) (*complianc
 	return s, nil
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	if at := f.switchedOff(); time.Since(at) < alarmLasts {
-		all = append(all, monitor.Alarm{Name: alarmOff, Severity: monitor.Warning, Reason: textAlarmOff.Text(at.UTC().Format(time.RFC3339))})
+		all = append(all, alarmOff.Alarm(textAlarmOff.Text(at.UTC().Format(time.RFC3339))))
 	}
 	if count, last := f.recorder.Lost(); time.Since(last) < alarmLasts {
-		all = append(all, monitor.Alarm{Name: alarmLost, Severity: monitor.Critical, Reason: textAlarmLost.Text(count)})
+		all = append(all, alarmLost.Alarm(textAlarmLost.Text(count)))
 	}
 	if !f.recorder.Securing() {
 		f.securingSince.Store(0)
 	} else if f.securingSince.CompareAndSwap(0, time.Now().Unix()); time.Since(time.Unix(f.securingSince.Load(), 0)) > holdLate {
-		all = append(all, monitor.Alarm{Name: alarmHold, Severity: monitor.Warning, Reason: textAlarmHold.Text()})
+		all = append(all, alarmHold.Alarm(textAlarmHold.Text()))
 	}
 	return slices.Concat(all, f.graceAlarms(), f.unmatchedAlarms())
 }

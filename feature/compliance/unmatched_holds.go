@@ -9,7 +9,7 @@ import (
 	"muster/feature/records/state"
 	"muster/internal/jid"
 	"muster/internal/phrase"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // unknownAllowed ends the stored reason of a hold whose officer has asked for JIDs without an account. The reason
@@ -17,9 +17,10 @@ import (
 const unknownAllowed = " [unknown JIDs allowed]"
 
 var (
-	alarmUnmatched = monitor.DeclareAlarm("compliance-hold-unmatched", monitor.Warning,
-		"A legal hold names a JID that is no current or former user and no MUC room, so it may not protect the intended data.",
-		"Find the JID with `muster compliance holds`, and add the right one to the hold. Then confirm the unknown one with `muster compliance hold NAME JID --allow-unknown`.")
+	alarmUnmatched = health.DeclareAlarm(health.Condition{Name: "compliance-hold-unmatched", Scope: health.Cluster, Severity: health.Warning,
+		Title: "A legal hold names an unknown user or room", Page: "compliance/holds",
+		Effect: "A legal hold names a JID that is no current or former user and no MUC room, so it may not protect the intended data.",
+		Remedy: "Find the JID with `muster compliance holds`, and add the right one to the hold. Then confirm the unknown one with `muster compliance hold NAME JID --allow-unknown`."})
 	textAlarmUnmatched = phrase.New("alarm.compliance-hold-unmatched",
 		"legal holds that name an unknown user or room, and so may protect nothing: %d. Check them with muster compliance holds")
 )
@@ -70,7 +71,7 @@ func (u *unmatchedHolds) expire() {
 	u.checked = time.Time{}
 }
 
-func (f *Feature) unmatchedAlarms() []monitor.Alarm {
+func (f *Feature) unmatchedAlarms() []health.Alarm {
 	u := &f.unmatched
 	u.mu.Lock()
 	defer u.mu.Unlock()
@@ -87,7 +88,7 @@ func (f *Feature) unmatchedAlarms() []monitor.Alarm {
 	if u.count == 0 {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmUnmatched, Severity: monitor.Warning, Reason: textAlarmUnmatched.Text(u.count)}}
+	return []health.Alarm{alarmUnmatched.Alarm(textAlarmUnmatched.Text(u.count))}
 }
 
 var (

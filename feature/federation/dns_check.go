@@ -19,16 +19,16 @@ import (
 const dnsCheckTime = 3 * time.Second
 
 var (
-	ruleNodeRecords = health.Declare(health.Rule{Name: "dns-nodes", Group: health.Network, Severity: health.Warning,
-		Passed: "The SRV records %s list every node", Failed: "The SRV records %s lack %s",
-		Problem: "Clients and servers that use these records cannot fail over to the missing nodes.",
-		Fix:     "Add the records that muster domain list --dns prints, and delete those of removed nodes."})
-	ruleExtraTargets = health.Declare(health.Rule{Name: "dns-extra-targets", Group: health.Network, Severity: health.Warning,
-		Failed:  "The SRV records %s also list %s, which is not a node",
-		Problem: "The address accepts no connections, which delays the clients and servers that choose it.",
-		Fix:     "Delete the records of removed nodes. muster domain list --dns prints those that are needed."})
-	ruleNodeRecordsSkipped = health.Declare(health.Rule{Name: "dns-nodes-skipped", Group: health.Network,
-		Severity: health.Skipped, Failed: "The SRV records %s were not compared with the nodes: %s"})
+	ruleNodeRecords = health.Declare(health.Condition{Name: "dns-nodes", Group: health.Network, Severity: health.Warning,
+		Passed: "The SRV records %s list every node", Title: "The SRV records %s lack %s",
+		Effect: "Clients and servers that use these records cannot fail over to the missing nodes.",
+		Remedy: "Add the records that muster domain list --dns prints, and delete those of removed nodes."})
+	ruleExtraTargets = health.Declare(health.Condition{Name: "dns-extra-targets", Group: health.Network, Severity: health.Warning,
+		Title:  "The SRV records %s also list %s, which is not a node",
+		Effect: "The address accepts no connections, which delays the clients and servers that choose it.",
+		Remedy: "Delete the records of removed nodes. muster domain list --dns prints those that are needed."})
+	ruleNodeRecordsSkipped = health.Declare(health.Condition{Name: "dns-nodes-skipped", Group: health.Network,
+		Severity: health.Skipped, Title: "The SRV records %s were not compared with the nodes: %s"})
 )
 
 // resolver is the part of net.Resolver that the check uses.

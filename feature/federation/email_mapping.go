@@ -12,7 +12,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/stanza"
 )
 
@@ -245,7 +245,7 @@ func replaceAddresses(xml []byte, other func(jid.JID) jid.JID) []byte {
 }
 
 // sharedMails are alarms for e-mail addresses that several people have.
-func (f *Feature) sharedMails() []monitor.Alarm {
+func (f *Feature) sharedMails() []health.Alarm {
 	m := f.mailbook()
 	if m == nil {
 		return nil
@@ -261,6 +261,5 @@ func (f *Feature) sharedMails() []monitor.Alarm {
 		return nil
 	}
 	slices.Sort(shared)
-	return []monitor.Alarm{{Name: alarmEmail, Severity: monitor.Warning,
-		Reason: textFederationEmail.Text(len(shared), shared[0])}}
+	return []health.Alarm{alarmEmail.Alarm(textFederationEmail.Text(len(shared), shared[0]))}
 }

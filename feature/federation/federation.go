@@ -19,7 +19,7 @@ import (
 	"muster/fsm/config"
 	"muster/fsm/user"
 	"muster/internal/jid"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -98,7 +98,7 @@ type Feature struct {
 	errands    chan struct{} // one for each that is under way
 }
 
-var _ monitor.Reporter = (*Feature)(nil)
+var _ health.Reporter = (*Feature)(nil)
 
 // New returns the feature and registers its transports.
 func New(queue *remote.Feature) *Feature {

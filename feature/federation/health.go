@@ -12,12 +12,12 @@ import (
 const maxTested = 10
 
 var (
-	partnerCheck = health.DeclareConnection(health.Connection{Name: "federation", Title: "XMPP federation (%s)", Severity: health.Warning, Role: operation.Reader,
+	partnerCheck = health.Declare(health.Condition{Name: "federation", Title: "XMPP federation (%s)", Severity: health.Warning,
 		Effect: "Messages to this domain are queued and not delivered."})
-	ruleUntested = health.Declare(health.Rule{Name: "federation-untested", Group: health.Integrations, Severity: health.Skipped,
-		Failed: "XMPP federation: %d further partners were not tested"})
-	ruleComponent = health.Declare(health.Rule{Name: "component", Group: health.Integrations, Severity: health.Warning, Page: "integrations/components",
-		Passed: "The external component %s is connected", Failed: "The external component %s is not connected", Problem: "The component is unavailable to users."})
+	ruleUntested = health.Declare(health.Condition{Name: "federation-untested", Group: health.Integrations, Severity: health.Skipped,
+		Title: "XMPP federation: %d further partners were not tested"})
+	ruleComponent = health.Declare(health.Condition{Name: "component", Group: health.Integrations, Severity: health.Warning, Page: "integrations/components",
+		Passed: "The external component %s is connected", Title: "The external component %s is not connected", Effect: "The component is unavailable to users."})
 )
 
 // Checks implements health.Checker.
@@ -33,7 +33,7 @@ func (f *Feature) Checks() (all []health.Check) {
 	}
 	domains := slices.DeleteFunc(strings.Fields(live.String(partners)), func(d string) bool { return strings.Contains(d, "*") })
 	for _, d := range domains[:min(len(domains), maxTested)] {
-		all = append(all, health.Test(partnerCheck, d, f.testDomain, Domain{Domain: d}))
+		all = append(all, health.Test(partnerCheck, operation.Reader, d, f.testDomain, Domain{Domain: d}))
 	}
 	if more := len(domains) - maxTested; more > 0 {
 		all = append(all, health.Check{Name: ruleUntested.Name, Run: func(context.Context) ([]health.Result, error) {

@@ -19,7 +19,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/rpc"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // Operations implements operation.Declarer.
@@ -177,8 +177,8 @@ func (f *Feature) silence(live *config.Live, domain string) string {
 // unreachedTime is for how long a partner may be away without an alarm: servers are upgraded.
 const unreachedTime = 15 * time.Minute
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	if f.r == nil {
 		return nil
 	}
@@ -187,7 +187,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 
 // unreached are alarms for partners that this node has not reached for a while, and for whom messages wait. Other domains
 // have none: with an open policy people write to whatever they mistype.
-func (f *Feature) unreached() (out []monitor.Alarm) {
+func (f *Feature) unreached() (out []health.Alarm) {
 	if f.ways.Links == nil {
 		return nil
 	}
@@ -204,7 +204,7 @@ func (f *Feature) unreached() (out []monitor.Alarm) {
 	f.queue.EachQueue(func(owner jid.JID, _ int) { waiting[owner.Domain] = true })
 	for _, domain := range slices.Sorted(maps.Keys(lost)) {
 		if waiting[domain] {
-			out = append(out, monitor.Alarm{Name: alarmPartner + domain, Severity: monitor.Warning, Reason: lost[domain]})
+			out = append(out, alarmPartner.Of(domain).Alarm(lost[domain]))
 		}
 	}
 	return out

@@ -8,28 +8,33 @@ import (
 	"muster/fsm/restore"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // alarmDelay is how long a failure lasts before it raises an alarm. A peer's restart or election takes less.
 const alarmDelay = 30 * time.Second
 
 var (
-	alarmUnreachable = monitor.DeclareAlarm("peer-unreachable/PEER", monitor.Critical,
-		"This node has reached no node of a peer cluster for 30 seconds. The peer's users appear unavailable, and messages to them are queued.",
-		"Run `muster test peer PEER` to see whether DNS, TCP or TLS fails.")
-	alarmCertificate = monitor.DeclareAlarm("peer-certificate/PEER", monitor.Critical,
-		"TLS authentication with a peer cluster failed because a peering certificate is expired, not yet valid or issued by an unexpected CA.",
-		"Check the system clocks of both clusters. If the peer cluster was reinstalled, remove the peer and add it again.")
-	alarmSync = monitor.DeclareAlarm("peer-sync-failed/PEER", monitor.Warning,
-		"The peer cluster is reachable, but synchronization of its user list has been failing for 30 seconds. Users newly added on the peer cannot be reached.",
-		"Correct the reported error, then run `muster peer sync PEER`.")
-	alarmScheme = monitor.DeclareAlarm("peer-scheme/PEER", monitor.Warning,
-		"A peer's IM address scheme has changed and differs from this cluster's.",
-		"Change all clusters to the same scheme.")
-	alarmDuplicates = monitor.DeclareAlarm("peer-duplicates", monitor.Warning,
-		"The same JID has an account on more than one peer cluster. Each cluster delivers messages to only one of these accounts.",
-		"List the duplicate accounts with `muster peer duplicates`, and delete or rename all accounts but one.")
+	alarmUnreachable = health.DeclareAlarm(health.Condition{Name: "peer-unreachable/PEER", Scope: health.Node, Severity: health.Critical,
+		Title: "Peer cluster %s is unreachable", Page: "peers", Action: "peer.test peer=PEER",
+		Effect: "This node has reached no node of a peer cluster for 30 seconds. The peer's users appear unavailable, and messages to them are queued.",
+		Remedy: "Test the peer to see whether DNS, TCP or TLS fails. Its node names must resolve, and the cluster port must be open between all nodes of both clusters."})
+	alarmCertificate = health.DeclareAlarm(health.Condition{Name: "peer-certificate/PEER", Scope: health.Node, Severity: health.Critical,
+		Title: "TLS authentication with peer %s fails", Page: "peers",
+		Effect: "TLS authentication with a peer cluster failed because a peering certificate is expired, not yet valid or issued by an unexpected CA.",
+		Remedy: "Check the system clocks of both clusters. If the peer cluster was reinstalled, remove the peer and add it again."})
+	alarmSync = health.DeclareAlarm(health.Condition{Name: "peer-sync-failed/PEER", Scope: health.Cluster, Severity: health.Warning,
+		Title: "The directory sync with peer %s fails", Page: "peers", Action: "peer.sync peer=PEER",
+		Effect: "The peer cluster is reachable, but synchronization of its user list has been failing for 30 seconds. Users newly added on the peer cannot be reached.",
+		Remedy: "Correct the reported error, then synchronize the peer again."})
+	alarmScheme = health.DeclareAlarm(health.Condition{Name: "peer-scheme/PEER", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Peer %s uses another IM address scheme", Page: "peers",
+		Effect: "A peer's IM address scheme has changed and differs from this cluster's.",
+		Remedy: "Change all clusters to the same scheme."})
+	alarmDuplicates = health.DeclareAlarm(health.Condition{Name: "peer-duplicates", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Some users exist on more than one cluster", Passed: "No user exists on more than one cluster", Group: health.Peers, Page: "peers", Action: "peer.duplicates",
+		Effect: "The same JID has an account on more than one peer cluster. Each cluster delivers messages to only one of these accounts.",
+		Remedy: "List the duplicate accounts, and delete or rename all accounts but one."})
 
 	textUnreachable = phrase.New("alarm.peer-unreachable", "peer %s is unreachable, so its users appear unavailable and messages to them are queued: %s")
 	textCertificate = phrase.New("alarm.peer-certificate", "TLS authentication with peer %s failed: %s")
@@ -38,42 +43,39 @@ var (
 )
 
 var (
-	_ monitor.Reporter = (*Feature)(nil)
-	_ metric.Source    = (*Feature)(nil)
+	_ health.Reporter = (*Feature)(nil)
+	_ metric.Source   = (*Feature)(nil)
 )
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	v := f.view.Load()
 	if len(v.peers) == 0 || restore.Pending(f.router.State()) { // that has its own alarm
 		return nil
-	}
-	raise := func(name string, severity monitor.Severity, reason string) {
-		all = append(all, monitor.Alarm{Name: name, Severity: severity, Reason: reason})
 	}
 	for _, p := range v.peers {
 		l := v.links[p.ID]
 		up := l.up.Load() // before since, which changes first
 		attempts, since := l.attempts()
 		if i := slices.IndexFunc(attempts, func(a attempt) bool { return a.Certificate }); i >= 0 {
-			raise(alarmCertificate+p.Name, monitor.Critical, textCertificate.Text(p.Name, attempts[i].Error))
+			all = append(all, alarmCertificate.Of(p.Name).Alarm(textCertificate.Text(p.Name, attempts[i].Error)))
 		}
 		sync, _ := f.syncStatus(p.ID)
 		switch {
 		case !up && len(attempts) > 0 && time.Since(since) > alarmDelay:
-			raise(alarmUnreachable+p.Name, monitor.Critical, textUnreachable.Text(p.Name, attempts[0].Error))
+			all = append(all, alarmUnreachable.Of(p.Name).Alarm(textUnreachable.Text(p.Name, attempts[0].Error)))
 		case up && sync.Error != "" && time.Since(sync.FailingSince) > alarmDelay && time.Since(since) > alarmDelay: // earlier failures were the link's
-			raise(alarmSync+p.Name, monitor.Warning, textSync.Text(p.Name, sync.Error))
+			all = append(all, alarmSync.Of(p.Name).Alarm(textSync.Text(p.Name, sync.Error)))
 		}
 		if _, outdated := f.outdated.Load(p.ID); outdated {
-			raise(alarmVersion+p.Name, monitor.Warning, textPeerOutdated.Text(p.Name))
+			all = append(all, alarmVersion.Of(p.Name).Alarm(textPeerOutdated.Text(p.Name)))
 		}
 		if problem := f.schemeProblem(p); problem != "" {
-			raise(alarmScheme+p.Name, monitor.Warning, problem)
+			all = append(all, alarmScheme.Of(p.Name).Alarm(problem))
 		}
 	}
 	if n := state.CountDuplicates(f.router.State()); n > 0 {
-		raise(alarmDuplicates, monitor.Warning, textDuplicates.Text(n))
+		all = append(all, alarmDuplicates.Alarm(textDuplicates.Text(n)))
 	}
 	return all
 }

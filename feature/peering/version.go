@@ -9,7 +9,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/phrase"
 	"muster/internal/rpc"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -21,9 +21,10 @@ const (
 )
 
 var (
-	alarmVersion = monitor.DeclareAlarm("peer-version/PEER", monitor.Warning,
-		"A peer cluster runs a release older than 2.0, which this release does not support as a peer.",
-		"Upgrade the peer to release 2.0 or later. Any cluster version of those releases will do.")
+	alarmVersion = health.DeclareAlarm(health.Condition{Name: "peer-version/PEER", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Peer %s runs an unsupported release", Page: "peers",
+		Effect: "A peer cluster runs a release older than 2.0, which this release does not support as a peer.",
+		Remedy: "Upgrade the peer to release 2.0 or later. Any cluster version of those releases will do."})
 
 	textPeerOutdated = phrase.New("alarm.peer-outdated", "peer %s runs a release older than 2.0, so ethical walls and user moves between the clusters can fail; upgrade the peer")
 )

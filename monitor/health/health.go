@@ -1,7 +1,8 @@
-// Package health runs the checks behind `muster check` and the console's Troubleshooter.
+// Package health declares the conditions under which components fail, and derives the alarms and the health check from them.
 //
-// Callers: features, edges and the node declare rules and implement Checker; the operation system.check calls
-// Run and NewReport. Invariants: a check changes nothing; a report is never OK while an alarm is active or a check has no result.
+// Callers: features, edges and the node declare each Condition once, watch it as a Reporter or test it as a Checker. The
+// node holds the cluster's Alarms; the operation system.check calls Run and NewReport. Invariants: a check changes nothing;
+// a report is never OK while an alarm is active or a check has no result; every node's alarms reach every node.
 package health
 
 import (
@@ -11,10 +12,9 @@ import (
 	"strings"
 
 	"muster/internal/operation"
-	"muster/internal/phrase"
 )
 
-// Status is the outcome of a check.
+// Status is the outcome of a check, or the severity of an alarm.
 type Status string
 
 // The statuses, from best to worst.
@@ -44,12 +44,12 @@ const (
 	Users        = "users"
 	Peers        = "peers"
 	Integrations = "integrations"
-	Alarms       = "alarms"
+	AlarmGroup   = "alarms"
 )
 
 // Result is one finding of a health check.
 type Result struct {
-	Name    string   `json:"name"`              // stable name of the rule
+	Name    string   `json:"name"`              // name of the condition
 	Subject string   `json:"subject,omitempty"` // the object that was checked, such as a node, domain or alarm
 	Group   string   `json:"group"`
 	Status  Status   `json:"status"`
@@ -59,6 +59,8 @@ type Result struct {
 	Fix     string   `json:"fix,omitempty"`
 	Page    string   `json:"page,omitempty"`   // admin console page where the problem can be fixed, relative to /console/
 	Alarms  []string `json:"alarms,omitempty"` // names of the active alarms that this result explains
+	On      []string `json:"on,omitempty"`     // names of the affected nodes, unless the whole cluster is affected
+	Action  *Action  `json:"action,omitempty"`
 	Notice  bool     `json:"notice,omitempty"` // the check passed, but its title is shown like a finding
 
 	explains []string
@@ -79,53 +81,12 @@ func (r Result) Because(cause string) Result {
 }
 
 // Explaining marks a failed result as the explanation for the given alarms, so that the report does not list them
-// separately. An alarm is identified by its name, by NAME@NODE, or by its reason text.
+// separately. An alarm is identified by its Condition.ID, or by ID@NODE.
 func (r Result) Explaining(alarms ...string) Result {
 	if r.Status.Bad() {
 		r.explains = slices.Concat(r.explains, alarms)
 	}
 	return r
-}
-
-// Rule declares a condition that a health check tests, and the messages for its results. The messages and the Page
-// field are format strings. They share the arguments passed to Rule.Result: a string that needs n arguments takes the
-// first n.
-type Rule struct {
-	Name     string
-	Group    string
-	Severity Status // status reported on failure
-	Page     string
-
-	Passed, Failed      string // title of the result when the check passes or fails, respectively
-	Problem, Cause, Fix string
-}
-
-// Declare registers a rule's texts for translation. Call it in a package-level variable.
-func Declare(r Rule) Rule {
-	for part, format := range map[string]string{"passed": r.Passed, "failed": r.Failed, "problem": r.Problem, "cause": r.Cause, "fix": r.Fix} {
-		if format != "" {
-			phrase.New("check."+r.Name+"."+part, format)
-		}
-	}
-	return r
-}
-
-// Result builds a passed or failed result, formatting the rule's messages with args. If args[0] is a string, it also
-// becomes the result's Subject.
-func (r Rule) Result(ok bool, args ...any) Result {
-	text := func(format string) string {
-		p := phrase.Compile(format)
-		return p.Text(args[:p.Args()]...)
-	}
-	out := Result{Name: r.Name, Group: r.Group, Status: OK, Title: text(r.Passed)}
-	if len(args) > 0 {
-		out.Subject, _ = args[0].(string)
-	}
-	if !ok {
-		out.Status, out.Title, out.Page = r.Severity, text(r.Failed), text(r.Page)
-		out.Problem, out.Cause, out.Fix = text(r.Problem), text(r.Cause), text(r.Fix)
-	}
-	return out
 }
 
 // maxListed is the maximum number of names that List includes in a message.

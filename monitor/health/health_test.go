@@ -7,12 +7,12 @@ import (
 	"slices"
 	"testing"
 	"testing/synctest"
+	"time"
 
 	"muster/internal/operation"
-	"muster/monitor"
 )
 
-var testRule = Rule{Name: "test", Severity: Warning, Passed: "%s works", Failed: "%s fails"}
+var testRule = Condition{Name: "test", Severity: Warning, Passed: "%s works", Title: "%s fails"}
 
 func TestRun(t *testing.T) {
 	passes := func(context.Context) ([]Result, error) { return []Result{testRule.Result(true, "a")}, nil }
@@ -47,20 +47,23 @@ func TestRun(t *testing.T) {
 }
 
 func TestReportAccountsForAlarms(t *testing.T) {
-	type byNode = map[string][]monitor.Alarm
-	own, relayed := monitor.Alarm{Name: "disk", Severity: monitor.Critical}, monitor.Alarm{Name: "disk@b", Severity: monitor.Critical}
+	own := Alarm{Name: "test-disk", Severity: Critical, On: []string{"a"}}
+	other := Alarm{Name: "test-disk@b", Severity: Critical, On: []string{"b"}}
+	stale := other
+	stale.LastHeard = time.Date(2027, 1, 1, 0, 0, 0, 0, time.UTC)
 	for _, tc := range []struct {
 		name   string
 		result Result
-		alarms byNode
+		alarms []Alarm
 		want   []string // titles of the critical results
 	}{
-		{"on two nodes", testRule.Result(true, "x"), byNode{"a": {own}, "b": {own}}, []string{"Alarm disk is active on a, b"}},
-		{"relayed", testRule.Result(true, "x"), byNode{"a": {relayed}, "b": {own}}, []string{"Alarm disk is active on b"}},
-		{"relayed from a silent node", testRule.Result(true, "x"), byNode{"a": {relayed}}, []string{"Alarm disk@b is active on a"}},
-		{"a passed check explains nothing", testRule.Result(true, "x").Explaining("disk"), byNode{"a": {own}}, []string{"Alarm disk is active on a"}},
-		{"a failed check takes its severity", testRule.Result(false, "x").Explaining("disk"), byNode{"a": {own}}, []string{"x fails"}},
-		{"explained for another node", testRule.Result(false, "x").Explaining("disk@b"), byNode{"a": {own}}, []string{"Alarm disk is active on a"}},
+		{"on two nodes", testRule.Result(true, "x"), []Alarm{own, other}, []string{"The disk is full (alarm test-disk on a, b)"}},
+		{"on another node", testRule.Result(true, "x"), []Alarm{other}, []string{"The disk is full (alarm test-disk on b)"}},
+		{"on a silent node", testRule.Result(false, "x").Explaining("test-disk"), []Alarm{stale}, []string{"The disk is full (alarm test-disk, last reported by b at 2027-01-01T00:00:00Z)"}},
+		{"a passed check explains nothing", testRule.Result(true, "x").Explaining("test-disk"), []Alarm{own}, []string{"The disk is full (alarm test-disk on a)"}},
+		{"a failed check takes its severity", testRule.Result(false, "x").Explaining("test-disk"), []Alarm{own}, []string{"x fails"}},
+		{"found by a check too", testDisk.Result(false), []Alarm{own}, []string{"The disk is full"}},
+		{"explained for another node", testRule.Result(false, "x").Explaining("test-disk@b"), []Alarm{own}, []string{"The disk is full (alarm test-disk on a)"}},
 	} {
 		t.Run(tc.name, func(t *testing.T) {
 			r := NewReport("a", []Result{tc.result}, tc.alarms)
@@ -90,7 +93,7 @@ func TestConnectionWarningIsShown(t *testing.T) {
 		return &operation.TestReport{Warning: "no call yet"}, nil
 	}
 
-	results, err := Test(Connection{Name: "pbx", Title: "PBX"}, "", test, struct{}{}).Run(t.Context())
+	results, err := Test(Condition{Name: "pbx", Title: "PBX"}, operation.Reader, "", test, struct{}{}).Run(t.Context())
 	if err != nil || len(results) != 2 || !results[1].Notice || results[1].Title != "no call yet" {
 		t.Errorf("got %+v, %v", results, err)
 	}

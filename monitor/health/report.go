@@ -1,11 +1,11 @@
 package health
 
 import (
-	"maps"
 	"slices"
 	"strings"
+	"time"
 
-	"muster/monitor"
+	"muster/internal/phrase"
 )
 
 // Report holds the results of all health checks. It is the output of the system.check operation.
@@ -21,30 +21,31 @@ type Report struct {
 // alarm's name.
 const AlarmResult = "alarm"
 
-var ruleAlarm = Declare(Rule{Name: AlarmResult, Group: Alarms, Severity: Warning, Page: "alarms",
-	Passed: "No alarm is active", Failed: "Alarm %s is active on %s"})
+var (
+	textClusterAlarm = phrase.New("check.alarm.cluster", "%s (alarm %s)")
+	textNodeAlarm    = phrase.New("check.alarm.node", "%s (alarm %s on %s)")
+	textStaleAlarm   = phrase.New("check.alarm.stale", "%s (alarm %s, last reported by %s at %s)")
+)
 
-// NewReport combines check results and active alarms into a report, with the worst results first. The alarms map is
-// keyed by node name.
-func NewReport(node string, results []Result, alarms map[string][]monitor.Alarm) Report {
-	active := merge(alarms)
-	if len(active) == 0 {
-		results = append(results, ruleAlarm.Result(true))
-	}
-	for _, a := range active {
+// NewReport combines check results and active alarms into a report, with the worst results first.
+func NewReport(node string, results []Result, alarms []Alarm) Report {
+	for _, a := range Distinct(alarms) {
 		i := slices.IndexFunc(results, a.explainedBy)
 		if i < 0 {
-			i, results = len(results), append(results, ruleAlarm.Result(false, a.Name, strings.Join(a.on, ", ")))
-			results[i].Problem = a.Reason
+			i = len(results)
+			results = append(results, a.unexplained())
 		}
-		r := &results[i]
-		if a.Severity == monitor.Critical {
+
+		r, id := &results[i], a.Condition().ID()
+		if a.Severity == Critical {
 			r.Status = Critical
 		}
-		if !slices.Contains(r.Alarms, a.Name) {
-			r.Alarms = append(r.Alarms, a.Name)
+		if !slices.Contains(r.Alarms, id) {
+			r.Alarms = append(r.Alarms, id)
 		}
+		r.On = slices.Compact(slices.Sorted(slices.Values(slices.Concat(r.On, a.Result().On))))
 	}
+
 	slices.SortStableFunc(results, func(a, b Result) int { return b.Status.rank() - a.Status.rank() })
 	if !results[0].Status.Bad() {
 		return Report{Status: OK, Node: node, Results: results}
@@ -62,34 +63,25 @@ func (r Report) Count(s Status) (n int) {
 	return n
 }
 
-// activeAlarm is an alarm with the nodes that raised it.
-type activeAlarm struct {
-	monitor.Alarm
-	on []string
-}
-
-func (a activeAlarm) explainedBy(r Result) bool {
-	return slices.ContainsFunc(r.explains, func(id string) bool {
-		return id == a.Name || id == a.Reason || len(a.on) == 1 && id == a.Name+"@"+a.on[0]
-	})
-}
-
-// merge combines identical alarms from several nodes. A node can also report another node's alarm, under the name
-// NAME@NODE. merge drops such a copy if the affected node reports the alarm itself.
-func merge(alarms map[string][]monitor.Alarm) (all []activeAlarm) {
-	index := map[[3]string]int{}
-	for _, node := range slices.Sorted(maps.Keys(alarms)) {
-		for _, a := range alarms[node] {
-			if at := strings.LastIndex(a.Name, "@"); at >= 0 &&
-				slices.ContainsFunc(alarms[a.Name[at+1:]], func(own monitor.Alarm) bool { return own.Name == a.Name[:at] }) {
-				continue
-			}
-			key := [3]string{a.Name, string(a.Severity), a.Reason}
-			if _, ok := index[key]; !ok {
-				index[key], all = len(all), append(all, activeAlarm{Alarm: a})
-			}
-			all[index[key]].on = append(all[index[key]].on, node)
-		}
+// unexplained returns the result of an alarm that no check has found.
+func (a Alarm) unexplained() Result {
+	r, c, nodes := a.Result(), a.Condition(), strings.Join(a.On, ", ")
+	r.Name, r.Subject, r.explains = AlarmResult, c.ID(), nil
+	switch {
+	case !a.LastHeard.IsZero():
+		r.Title = textStaleAlarm.Text(r.Title, c.ID(), nodes, a.LastHeard.UTC().Format(time.RFC3339))
+	case c.Scope == Node:
+		r.Title = textNodeAlarm.Text(r.Title, c.ID(), nodes)
+	default:
+		r.Title = textClusterAlarm.Text(r.Title, c.ID())
 	}
-	return all
+	return r
+}
+
+// explainedBy never hides what a silent node last said, because no check can have seen that.
+func (a Alarm) explainedBy(r Result) bool {
+	id := a.Condition().ID()
+	return a.LastHeard.IsZero() && slices.ContainsFunc(r.explains, func(explained string) bool {
+		return explained == id || len(a.On) == 1 && explained == id+"@"+a.On[0]
+	})
 }

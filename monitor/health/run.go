@@ -29,12 +29,14 @@ type Check struct {
 	Name string
 	Role operation.Role // role required to run the check; empty if any role may run it
 	Run  func(ctx context.Context) ([]Result, error)
+
+	Hardening bool // the hardening check runs it too
 }
 
 var (
-	ruleRole = Declare(Rule{Name: "not-permitted", Group: Integrations, Severity: Skipped, Failed: "Check %s requires the role %s"})
-	ruleDone = Declare(Rule{Name: "incomplete", Group: Services, Severity: Unknown, Failed: "Check %s did not finish",
-		Problem: "A fault may be undetected.", Fix: "Resolve the cause and check again."})
+	ruleRole = Declare(Condition{Name: "not-permitted", Group: Integrations, Severity: Skipped, Title: "Check %s requires the role %s"})
+	ruleDone = Declare(Condition{Name: "incomplete", Group: Services, Severity: Unknown, Title: "Check %s did not finish",
+		Effect: "A fault may be undetected.", Remedy: "Resolve the cause and check again."})
 )
 
 // Run runs the checks permitted by the role of the caller in ctx, and returns their results in order.

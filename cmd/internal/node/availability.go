@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,6 +15,7 @@ import (
 	"muster/internal/process/pause"
 	"muster/log"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 	"muster/router"
 )
@@ -225,34 +225,20 @@ func (n *Node) tell(changes []fsm.Change) {
 	}
 }
 
-// haAlarms raises an alarm for each node that is up and failed over, and for each whose critical services are down.
-func (n *Node) haAlarms() {
+// haAlarms has an alarm for each node that is up and failed over, and for each whose critical services are down.
+func (n *Node) haAlarms() (all []health.Alarm) {
 	f := operate.HAFacts(n.machine, n.liveness())
 	states, _ := monitor.Availability(f)
-	away, bad := map[string]monitor.Alarm{}, map[string]monitor.Alarm{}
 	for i, peer := range f.Nodes {
 		if peer.Up && peer.Failover != nil {
-			away[peer.Name] = monitor.Alarm{Severity: monitor.Warning, Since: peer.Failover.Since, Clearing: states[i].Returning,
-				Reason: textFailedOver.Text(peer.Name, states[i].State, states[i].Reason, states[i].Next)}
+			reason := textFailedOver.Text(peer.Name, states[i].State, states[i].Reason, states[i].Next)
+			a := monitor.AlarmFailedOver.Of(peer.Name).AlarmSince(peer.Failover.Since, reason)
+			a.Clearing = states[i].Returning
+			all = append(all, a)
 		}
 		if peer.Up && peer.ServiceFailure != "" && f.Now.Sub(peer.UnhealthySince) >= f.ServiceDelay {
-			bad[peer.Name] = monitor.Alarm{Severity: monitor.Critical, Since: peer.UnhealthySince, Reason: textServiceDown.Text(peer.Name, peer.ServiceFailure)}
+			all = append(all, alarmService.Of(peer.Name).AlarmSince(peer.UnhealthySince, textServiceDown.Text(peer.Name, peer.ServiceFailure)))
 		}
 	}
-	n.keepAlarms(monitor.AlarmFailedOver, away)
-	n.keepAlarms(alarmService, bad)
-}
-
-// keepAlarms makes the active alarms of a prefix those of want, by node name.
-func (n *Node) keepAlarms(prefix string, want map[string]monitor.Alarm) {
-	for name, a := range want {
-		a.Name = prefix + name
-		n.alarms.Raise(a)
-	}
-	for _, a := range n.alarms.Active() {
-		name, ours := strings.CutPrefix(a.Name, prefix)
-		if _, stays := want[name]; ours && !stays {
-			n.alarms.Clear(a.Name)
-		}
-	}
+	return all
 }

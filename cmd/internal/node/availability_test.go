@@ -1,12 +1,10 @@
 package node
 
 import (
-	"fmt"
 	"testing"
 	"time"
 
 	"muster/cmd/internal/node/operate"
-	"muster/cmd/internal/nodetest"
 	"muster/monitor"
 	"muster/replication"
 )
@@ -45,33 +43,6 @@ func TestServicesWord(t *testing.T) {
 				t.Errorf("got %+v, want %+v", got, tt.want)
 			}
 		})
-	}
-}
-
-// TestKeptAlarms: those of a prefix are raised, updated and cleared; all others stay.
-func TestKeptAlarms(t *testing.T) {
-	n := &Node{alarms: monitor.NewAlarms(nodetest.Logger())}
-	n.alarms.Raise(monitor.Alarm{Name: "certificate"})
-	want := func(what, names string) {
-		t.Helper()
-		var got []string
-		for _, a := range n.alarms.Active() {
-			got = append(got, a.Name+" "+a.Reason)
-		}
-		if fmt.Sprint(got) != names {
-			t.Errorf("%s: got %v, want %s", what, got, names)
-		}
-	}
-	n.keepAlarms("x/", map[string]monitor.Alarm{"n1": {Reason: "1"}, "n2": {Reason: "2"}})
-	want("raised", "[certificate  x/n1 1 x/n2 2]")
-	n.keepAlarms("x/", map[string]monitor.Alarm{"n2": {Reason: "3"}})
-	want("one is over", "[certificate  x/n2 3]")
-	n.keepAlarms("y/", nil)
-	want("another prefix", "[certificate  x/n2 3]")
-	n.keepAlarms("x/", nil)
-	want("over", "[certificate ]")
-	if raised, cleared := n.alarms.Counts(); raised != 3 || cleared != 2 {
-		t.Errorf("%d raised, %d cleared", raised, cleared)
 	}
 }
 

@@ -18,7 +18,7 @@ import (
 	"muster/internal/storage/backupstore"
 	"muster/internal/storage/bucket/buckettest"
 	"muster/internal/testutil/slow"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication/backup"
 )
 
@@ -110,7 +110,7 @@ func (d *damageLab) restoresAll() error {
 
 // told reports whether an alarm about lost data is raised within a period.
 func (d *damageLab) told(within time.Duration) bool {
-	loss := func(a monitor.Alarm) bool {
+	loss := func(a health.Alarm) bool {
 		return slices.Contains([]string{"backup-damaged", "backup-repaired", "backup-lost", "backup-log-gap"}, a.Name)
 	}
 	for end := time.Now().Add(within); !slices.ContainsFunc(d.backups().Alarms(), loss); time.Sleep(time.Second) {

@@ -6,7 +6,7 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 )
 
@@ -42,17 +42,15 @@ func (n *Node) catchUpLimits(log string) replication.Limits {
 	return l
 }
 
-// catchUpAlarms raises and clears the alarms of a log's retention and incoming snapshot.
-func catchUpAlarms(alarms *monitor.Alarms, log string, s replication.Status) {
-	keep := func(name string, active bool, reason string) {
-		if active {
-			alarms.Raise(monitor.Alarm{Name: name, Severity: monitor.Warning, Reason: reason})
-		} else {
-			alarms.Clear(name)
-		}
+// catchUpAlarms returns the alarms of a log's retention and incoming snapshot.
+func catchUpAlarms(log string, s replication.Status) (all []health.Alarm) {
+	if len(s.OverBudget) > 0 {
+		all = append(all, alarmLogBudget.Of(log).Alarm(textLogBudget.Text(log, strings.Join(s.OverBudget, ", "))))
 	}
-	keep(alarmLogBudget+log, len(s.OverBudget) > 0, textLogBudget.Text(log, strings.Join(s.OverBudget, ", ")))
-	keep(alarmTransfer+log, s.CopyError != "", textTransferSuspended.Text(log, s.CopyError))
+	if s.CopyError != "" {
+		all = append(all, alarmTransfer.Of(log).Alarm(textTransferSuspended.Text(log, s.CopyError)))
+	}
+	return all
 }
 
 func (n *Node) catchUpSamples(g *replication.Group) []metric.Sample {

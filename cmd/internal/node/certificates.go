@@ -15,6 +15,7 @@ import (
 	"muster/internal/process/metric"
 	"muster/internal/security/certs"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication/pki"
 )
 
@@ -27,8 +28,8 @@ const (
 // certificate is one that this node uses, with what is wrong with it.
 type certificate struct {
 	adminapi.Certificate
-	alarm    string
-	severity monitor.Severity
+	alarm    health.Condition
+	severity health.Status
 	since    time.Time // zero: as of now
 	stage    int
 	refused  bool // by those who see it
@@ -50,15 +51,15 @@ func (n *Node) clientCertificates(now time.Time) (all []certificate) {
 			if len(c.Names) == 0 { // a client certificate may have only a subject
 				c.Names = []string{nameOfFile(c.File)}
 			}
-			c.alarm += "/" + c.Names[0]
+			c.alarm = c.alarm.Of(c.Names[0])
 			if slices.ContainsFunc(all, func(o certificate) bool { return o.alarm == c.alarm }) {
-				c.alarm = alarmCertificate + "/" + nameOfFile(c.File)
+				c.alarm = c.alarm.Of(nameOfFile(c.File))
 			}
 		}
 		all = append(all, c)
 	}
 	for _, r := range n.certs.Refused() {
-		all = append(all, certificate{alarm: alarmCertificate + "/" + nameOfFile(r.File), severity: monitor.Critical, since: r.At,
+		all = append(all, certificate{alarm: monitor.AlarmCertificate.Of(nameOfFile(r.File)), severity: health.Critical, since: r.At,
 			For: "not in use", File: r.File, Names: []string{nameOfFile(r.File)}, Problem: r.Reason})
 	}
 	return all
@@ -76,7 +77,7 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 	s := source.Status(now)
 	served := n.chain.of(source)
 	chain := served.chain
-	c := certificate{alarm: alarmCertificate, For: "clients", File: s.File, Names: s.Names, NotAfter: s.NotAfter, Notes: s.Notes}
+	c := certificate{alarm: monitor.AlarmCertificate, For: "clients", File: s.File, Names: s.Names, NotAfter: s.NotAfter, Notes: s.Notes}
 	domains := slices.DeleteFunc(config.Domains(n.machine), func(domain string) bool { return !n.certs.Serves(source, domain) })
 	operate.Identify(&c.Certificate, chain[0])
 	c.Given = s.Given
@@ -88,7 +89,7 @@ func (n *Node) clientCertificate(source *certs.Source, now time.Time) certificat
 		Domains: domains, Days: n.expiryDays(chain[0]), Revoked: n.live.TLS().Revoked(chain), Client: client})
 	c.Problem, c.severity, c.stage, c.refused = v.Text, v.Severity, v.Stage, v.Refused
 	if s.Error != "" { // the files of now are not those in use
-		c.severity, c.since = monitor.Critical, s.ErrorAt
+		c.severity, c.since = health.Critical, s.ErrorAt
 		if c.Problem = s.Error; v.Text != "" {
 			c.Problem = textCertificateInUse.Text(s.Error, v.Text)
 		}
@@ -107,7 +108,7 @@ func orFile(file string) string {
 // itself when a third of its life is left, so its end comes near only where that fails.
 func (n *Node) ownCertificate(now time.Time) certificate {
 	id := n.mesh.Identity()
-	c := certificate{alarm: alarmNodeCertificate, severity: monitor.Warning}
+	c := certificate{alarm: alarmNodeCertificate, severity: health.Warning}
 	if id == nil || id.Cert == nil {
 		return c // a simulation without TLS
 	}
@@ -120,7 +121,7 @@ func (n *Node) ownCertificate(now time.Time) certificate {
 		c.Problem = textNodeCertificateExpired.Text(c.File, id.Name, text)
 	case pki.NeedsRenewal(id.Cert, now.Add(-renewalDue)):
 		if text == "" {
-			s, text = monitor.Warning, textCertificateExpiresOn.Text(id.Cert.NotAfter.UTC().Format(time.DateOnly))
+			s, text = health.Warning, textCertificateExpiresOn.Text(id.Cert.NotAfter.UTC().Format(time.DateOnly))
 		}
 		c.severity, c.stage = s, stage
 		c.Problem = textNodeCertificateNotRenewed.Text(
@@ -132,7 +133,7 @@ func (n *Node) ownCertificate(now time.Time) certificate {
 // authority judges the certificate of the cluster's own authority.
 func (n *Node) authority(now time.Time) certificate {
 	id := n.mesh.Identity()
-	c := certificate{alarm: alarmAuthority, severity: monitor.Warning}
+	c := certificate{alarm: alarmAuthority, severity: health.Warning}
 	if id == nil || id.CA == nil {
 		return c
 	}
@@ -143,7 +144,7 @@ func (n *Node) authority(now time.Time) certificate {
 	}
 	s, text, stage := monitor.Expiry(id.CA.NotAfter, now, n.live.String(monitor.ExpiryDays))
 	if text == "" {
-		s, text = monitor.Warning, textCertificateExpiresOn.Text(id.CA.NotAfter.UTC().Format(time.DateOnly))
+		s, text = health.Warning, textCertificateExpiresOn.Text(id.CA.NotAfter.UTC().Format(time.DateOnly))
 	}
 	c.severity, c.stage = s, stage
 	c.Problem = textClusterAuthority.Text(
@@ -151,19 +152,10 @@ func (n *Node) authority(now time.Time) certificate {
 	return c
 }
 
-// certificateAlarms raises what is wrong with each certificate.
-func (n *Node) certificateAlarms() {
-	all := n.certificates(time.Now())
-	n.certificateRaised.Lock()
-	defer n.certificateRaised.Unlock()
-	for name := range n.certificateRaised.names { // order: each is judged by itself
-		if !slices.ContainsFunc(all, func(c certificate) bool { return c.alarm == name }) {
-			n.alarms.Clear(name) // its file is gone
-		}
-	}
-	n.certificateRaised.names = map[string]bool{}
-	for _, c := range all {
-		if c.alarm == alarmCertificate {
+// certificateAlarms returns what is wrong with each certificate, and notes whether clients refuse the default one.
+func (n *Node) certificateAlarms() (all []health.Alarm) {
+	for _, c := range n.certificates(time.Now()) {
+		if c.alarm == monitor.AlarmCertificate {
 			refused := ""
 			if c.refused {
 				refused = c.Problem
@@ -172,13 +164,13 @@ func (n *Node) certificateAlarms() {
 			}
 			n.refused.Store(&refused)
 		}
-		if c.Problem == "" {
-			n.alarms.Clear(c.alarm)
-			continue
+		if c.Problem != "" {
+			a := c.alarm.AlarmSince(c.since, c.Problem).CriticalIf(c.severity == health.Critical)
+			a.Stage = c.stage
+			all = append(all, a)
 		}
-		n.certificateRaised.names[c.alarm] = true
-		n.alarms.Raise(monitor.Alarm{Name: c.alarm, Severity: c.severity, Since: c.since, Reason: c.Problem, Stage: c.stage})
 	}
+	return all
 }
 
 var (
@@ -186,17 +178,16 @@ var (
 	textCADamaged = phrase.New("alarm.ca-setting-damaged", "%s. Only the readable certificates of this setting are trusted; set it again")
 )
 
-// caSettingAlarms raises an alarm for each stored CA setting that would be refused today.
-func (n *Node) caSettingAlarms() {
-	want := map[string]monitor.Alarm{}
+// caSettingAlarms has an alarm for each stored CA setting that would be refused today.
+func (n *Node) caSettingAlarms() (all []health.Alarm) {
 	for _, f := range config.CertificateFaults(n.machine) {
 		reason := textCADamaged.Text(fault.Public(f.Err))
 		if f.Key {
 			reason = textCAKey.Text(f.Name)
 		}
-		want[f.Name] = monitor.Alarm{Severity: monitor.Warning, Reason: reason}
+		all = append(all, alarmCASetting.Of(f.Name).Alarm(reason))
 	}
-	n.keepAlarms(alarmCASetting, want)
+	return all
 }
 
 // shownCertificates is what operators see.
@@ -214,7 +205,7 @@ func (n *Node) certificateSamples() (out []metric.Sample) {
 		if c.NotAfter.IsZero() {
 			continue
 		}
-		label := metric.Label{Name: "certificate", Value: c.alarm}
+		label := metric.Label{Name: "certificate", Value: c.alarm.ID()}
 		out = append(out, metric.Gauge("muster_certificate_valid_until_seconds", "Expiry of a certificate, in Unix time. The label value certificate is the default server certificate, and certificate/DOMAIN that of one domain.", float64(c.NotAfter.Unix()), label),
 			metric.Gauge("muster_certificate_problem", "1 if the certificate is invalid or expiring. The alarm of the same name gives the reason.", metric.Flag(c.Problem != ""), label))
 	}

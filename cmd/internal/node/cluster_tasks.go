@@ -18,7 +18,6 @@ import (
 	"muster/internal/process/pause"
 	"muster/log"
 	"muster/log/deferred"
-	"muster/monitor"
 	"muster/replication"
 )
 
@@ -186,11 +185,13 @@ func (h *healthCache) control() []replication.NodeHealth {
 
 // pollHealth asks the nodes for their health in turns, for the alarms and the version rule.
 func (n *Node) pollHealth() {
+	n.alarms.Hear(n.inService(), nil) // no node counts as healthy before it has answered
 	for ok := true; ok; ok = n.tick(healthStep) {
 		var wg sync.WaitGroup
 		logs := make([][]replication.NodeHealth, 2)
 		wg.Go(func() { logs[0] = n.group.Health(n.ctx) })
 		wg.Go(func() { logs[1] = n.messages.Health(n.ctx) })
+		wg.Go(n.hearAlarms)
 		wg.Wait()
 		if n.ctx.Err() != nil {
 			return
@@ -199,38 +200,8 @@ func (n *Node) pollHealth() {
 		n.health.logs = logs
 		n.health.mu.Unlock()
 		n.services.update(time.Now(), logs[0])
-		n.nodeAlarms()
-		n.faultAlarms()
-		n.drainAlarms()
-		n.haAlarms()
-		n.keepAlarms(alarmSessionCopies, sessionCopyAlarms(n.router.CopyFailures(), cluster.Nodes(n.machine)))
-		n.majorityAlarms()
-		n.noticeAlarms(logs[0])
 		n.spaceAlarm()
-		n.rollbackAlarms()
-		n.compareTables(logs)
-		for _, g := range n.logs() {
-			catchUpAlarms(n.alarms, g.Name(), g.Status())
-		}
-		n.certificateAlarms()
-		n.caSettingAlarms()
-		n.partAlarms()
+		n.alarms.Set(n.polledAlarms(logs))
 		n.runner.Poke()
 	}
-}
-
-// nodeAlarms raises an alarm for each node that the log says is down.
-func (n *Node) nodeAlarms() {
-	down, reports := map[string]monitor.Alarm{}, n.detector.Reports()
-	for _, peer := range cluster.Nodes(n.machine) {
-		if peer.Up || peer.Incarnation == 0 || peer.ID == n.identity.NodeID {
-			continue
-		}
-		reason := textNodeDown.Text(peer.Name)
-		if why := reports[peer.ID].State.Outage; why != "" {
-			reason = textNodeWithdrawn.Text(peer.Name, why)
-		}
-		down[peer.Name] = monitor.Alarm{Severity: monitor.Critical, Since: peer.Since, Reason: reason}
-	}
-	n.keepAlarms(alarmDown, down)
 }

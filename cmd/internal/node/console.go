@@ -35,7 +35,7 @@ func (n *Node) openConsole() []edges.Route {
 	who, saml := administrators{n.auth, part[roleBook](n)}, part[console.SAML](n)
 	c := console.New(console.Options{
 		Node: n.identity.Name, Key: n.key("muster console"), Temp: n.o.Config.Data, State: n.machine, People: who, SAML: saml, TOTP: part[console.TOTP](n), Executor: n.router.Executor(), Reports: n.shelf(), Backups: part[console.Backups](n), Figures: n.askAboutFigures, Logger: n.logger.With("part", "console"),
-		Manual: n.o.Manual, Online: n.hot.Online,
+		Manual: n.o.Manual, RunOn: n.runAction, Online: n.hot.Online,
 	})
 	n.background.Go(func() { c.Run(n.ctx) })
 	api := rest.New(rest.Options{Release: n.o.Release, Executor: n.router.Executor(), State: n.machine, Tokens: who, Auth: n.auth, Temp: n.o.Config.Data})

@@ -7,7 +7,7 @@ import (
 	"testing/fstest"
 
 	"muster/edges/http/console"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 func TestConsoleServesTheManual(t *testing.T) {
@@ -18,7 +18,7 @@ func TestConsoleServesTheManual(t *testing.T) {
 		"doap.xml":           {Data: []byte("<rdf/>")},
 	}
 	d.open()
-	d.world.Alarms.Raise(monitor.Alarm{Name: "job-failed/erasure", Severity: monitor.Warning, Reason: "the job failed"})
+	d.world.Alarms.Raise(health.Alarm{Name: "job-failed/erasure", Severity: health.Warning, Reason: "the job failed"})
 	sessions := d.sessions()
 
 	const alarmHelp = `href="/console/manual/reference/alarms.md#job-failed"`

@@ -18,6 +18,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/process/metric"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 )
 
@@ -39,7 +40,7 @@ func (d *desk) declareDown(reason string) {
 	n, _ := cluster.NodeByID(d.world.Rig.M, 2)
 	d.world.Rig.Must(cluster.DownEntry(2, n.Incarnation))
 	d.world.Live.Nodes[2] = operate.NodeLiveness{Outage: reason}
-	alarm := monitor.Alarm{Name: "node-down/node2", Severity: monitor.Critical, Reason: "node node2 is down: start musterd there, or remove the node with muster node remove"}
+	alarm := health.Alarm{Name: "node-down/node2", Severity: health.Critical, Reason: "node node2 is down: start musterd there, or remove the node with muster node remove"}
 	if reason != "" {
 		alarm.Reason = "node node2 is running but withdrawn from service: " + reason
 	}
@@ -49,7 +50,7 @@ func (d *desk) declareDown(reason string) {
 func (d *desk) addFault(kind, text string, nodes ...string) {
 	d.world.Faults = append(d.world.Faults, monitor.Fault{Kind: kind, Nodes: nodes, Text: text})
 	if kind != monitor.FaultNode {
-		d.world.Alarms.Raise(monitor.Alarm{Name: kind + "/" + strings.Join(nodes, "+"), Severity: monitor.Critical, Reason: text})
+		d.world.Alarms.Raise(health.Alarm{Name: kind + "/" + strings.Join(nodes, "+"), Severity: health.Critical, Reason: text})
 	}
 }
 
@@ -59,7 +60,7 @@ func TestConsoleShowsTheVerdict(t *testing.T) {
 	cutLink := func(d *desk) {
 		d.world.Health[1] = replication.NodeHealth{Node: 2, Name: "node2", Reason: "connection refused"}
 		d.addFault(monitor.FaultLink, link, "node1", "node2")
-		d.world.Alarms.Raise(monitor.Alarm{Name: monitor.AlarmQuorumAtRisk, Severity: monitor.Warning, Reason: "unreachable: node2. Start musterd there, or repair the network"})
+		d.world.Alarms.Raise(health.Alarm{Name: monitor.AlarmQuorumAtRisk.Name, Severity: health.Warning, Reason: "unreachable: node2. Start musterd there, or repair the network"})
 	}
 	healthy := []string{"Service is available.", "All checks passed", "The node is serving its users"}
 	stopped := []string{"start musterd", "Start the service", "Start the node", "Start either", "node2 is not responding", "The node is not responding", "Node node2 is down", "Down since"}

@@ -11,7 +11,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/process/metric"
 	"muster/internal/storage/forecast"
-	"muster/replication"
+	"muster/monitor/health"
 )
 
 // TestDiskForecast starts a node whose earlier process saw a week of growth by 1 GiB a day.
@@ -29,7 +29,7 @@ func testDiskForecast(t *testing.T) {
 	n := nodetest.Start(t, Open, Options{Config: c, FS: d, Logger: nodetest.Logger()})
 	nodetest.Await(t, "the node serves", func() bool { ok, _ := n.ready(); return ok })
 	alarmed := func() bool {
-		return slices.ContainsFunc(n.notices(), func(a replication.Notice) bool { return a.Name == alarmForecast })
+		return slices.ContainsFunc(n.alarms.Active(), func(a health.Alarm) bool { return a.Is(alarmForecast) })
 	}
 	for _, step := range []struct {
 		days  int

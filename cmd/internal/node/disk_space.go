@@ -134,14 +134,12 @@ func (n *Node) spaceAlarm() {
 	if n.space == nil {
 		return
 	}
-	switch s := n.space.State(); s.Level {
-	case disk.Plenty:
-		n.alarms.Clear(alarmDisk)
-	case disk.Low:
-		n.alarms.Raise(monitor.Alarm{Name: alarmDisk, Severity: monitor.Warning, Since: s.Since, Reason: n.reclaim.explain(s.Reason())})
-	default:
-		n.alarms.Raise(monitor.Alarm{Name: alarmDisk, Severity: monitor.Critical, Since: s.Since, Reason: n.reclaim.explain(s.Reason())})
+	s := n.space.State()
+	if s.Level == disk.Plenty {
+		n.alarms.Clear(alarmDisk.ID())
+		return
 	}
+	n.alarms.Raise(alarmDisk.AlarmSince(s.Since, n.reclaim.explain(s.Reason())).CriticalIf(s.Level != disk.Low))
 }
 
 // diskFull says that the disk is full; "" while it is not.

@@ -126,7 +126,7 @@ func testNodeOnFillingDisk(t *testing.T) {
 		n.spaceAlarm()
 		severity := ""
 		for _, a := range n.alarms.Active() {
-			if a.Name == alarmDisk {
+			if a.Is(alarmDisk) {
 				severity = string(a.Severity)
 			}
 		}

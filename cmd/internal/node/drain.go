@@ -15,6 +15,7 @@ import (
 	"muster/internal/process/pause"
 	"muster/internal/rpc"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 const (
@@ -214,13 +215,13 @@ func (n *Node) loginsQueued() bool {
 	return seen != nil && time.Since(*seen) < backlogMemory
 }
 
-// drainAlarms raises an alarm for each node that is draining, so that a forgotten drain is noticed.
-func (n *Node) drainAlarms() {
-	t, want := n.topology(), map[string]monitor.Alarm{}
+// drainAlarms has an alarm for each node that is draining, so that a forgotten drain is noticed.
+func (n *Node) drainAlarms() (all []health.Alarm) {
+	t := n.topology()
 	for _, peer := range t.Nodes {
 		if t.Reports[peer.ID].State.Draining {
-			want[peer.Name] = monitor.Alarm{Severity: monitor.Warning, Reason: textDraining.Text(peer.Name, peer.Name)}
+			all = append(all, monitor.AlarmDraining.Of(peer.Name).Alarm(textDraining.Text(peer.Name, peer.Name)))
 		}
 	}
-	n.keepAlarms(monitor.AlarmDraining, want)
+	return all
 }

@@ -31,7 +31,7 @@ func (n *Node) openAuth() {
 	n.auth = auth.New(auth.Options{SSO: part[auth.Bearers](n), State: n.machine, Live: n.live, Key: n.key(clientKeyLabel), Logger: n.logger,
 		Aliases: part[names.Index](n), Peers: part[auth.Peers](n), LDAP: part[ldapStatus](n),
 		CUCM: part[auth.CUCMTokens](n), Jabber: part[auth.JabberTrace](n),
-		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Events: part[auth.Events](n), Alarms: n.alarms, Propose: proposer{n}.Propose})
+		Elsewhere: n.people, Followed: n.people.followed, History: n.logins, Events: part[auth.Events](n), Propose: proposer{n}.Propose})
 }
 
 func (n *Node) newRegistrar() *register.Registrar {
@@ -86,7 +86,7 @@ func (n *Node) openEdges() (services []monitor.Service, err error) {
 func (n *Node) edgeNode(label string, logger *slog.Logger) *edges.Node {
 	return &edges.Node{
 		ID: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release,
-		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Alarms: n.alarms, Outside: n.outside,
+		State: n.machine, Live: n.live, Router: n.router, Features: n.o.Features, Auth: n.auth, Certs: n.certs, Outside: n.outside,
 		Logger: logger, Key: n.key(label), Propose: proposer{n}.Propose,
 		Listen: n.listen, ListenPacket: func(address string) (net.PacketConn, error) { return sockets.ListenUDP(address) },
 	}
@@ -164,21 +164,4 @@ func (n *Node) partSamples() (out []metric.Sample) {
 		out = append(out, m.Metrics()...)
 	}
 	return out
-}
-
-// partAlarms raises what edges and features report, and clears what they reported before and no longer do.
-func (n *Node) partAlarms() {
-	now := map[string]bool{}
-	for _, p := range partsAs[monitor.Reporter](n) {
-		for _, a := range p.Alarms() {
-			now[a.Name] = true
-			n.alarms.Raise(a)
-		}
-	}
-	for name := range n.reported {
-		if !now[name] {
-			n.alarms.Clear(name)
-		}
-	}
-	n.reported = now
 }

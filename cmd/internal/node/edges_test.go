@@ -23,6 +23,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/process/metric"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // counter is an edge that tells whoever connects how many users were made since the node began.
@@ -33,10 +34,10 @@ type counter struct {
 }
 
 var (
-	_ metric.Source    = (*counter)(nil)
-	_ monitor.Reporter = (*counter)(nil)
-	_ edges.Hears      = (*counter)(nil)
-	_ edges.Routed     = (*counter)(nil)
+	_ metric.Source   = (*counter)(nil)
+	_ health.Reporter = (*counter)(nil)
+	_ edges.Hears     = (*counter)(nil)
+	_ edges.Routed    = (*counter)(nil)
 )
 
 var counterEdge = edges.Edge{
@@ -84,11 +85,11 @@ func (c *counter) Metrics() []metric.Sample {
 	return []metric.Sample{metric.Counter("muster_counter_users_total", "Users made.", float64(c.users.Load()))}
 }
 
-func (c *counter) Alarms() []monitor.Alarm {
+func (c *counter) Alarms() []health.Alarm {
 	if c.users.Load() != 1 {
 		return nil
 	}
-	return []monitor.Alarm{{Name: "counter-lonely", Severity: monitor.Warning, Reason: "somebody is alone here: create another user"}}
+	return []health.Alarm{{Name: "counter-lonely", Severity: health.Warning, Reason: "somebody is alone here: create another user"}}
 }
 
 func (c *counter) Routes() []edges.Route {
@@ -122,7 +123,7 @@ func testAnEdgeIsADeclaration(t *testing.T) {
 	}
 	nodetest.Await(t, "no reason is shown", func() bool { return strings.Contains(shown().Reason, address+" is in use") })
 	nodetest.Await(t, "there is no alarm", func() bool {
-		return slices.ContainsFunc(n.alarms.Active(), func(a monitor.Alarm) bool {
+		return slices.ContainsFunc(n.alarms.Active(), func(a health.Alarm) bool {
 			return a.Name == "service-failed/counter" && strings.Contains(a.Reason, address)
 		})
 	})
@@ -153,7 +154,7 @@ func testAnEdgeIsADeclaration(t *testing.T) {
 		t.Error("there is no metric")
 	}
 	alarmed := func() bool {
-		return slices.ContainsFunc(n.alarms.Active(), func(a monitor.Alarm) bool { return a.Name == "counter-lonely" })
+		return slices.ContainsFunc(n.alarms.Active(), func(a health.Alarm) bool { return a.Name == "counter-lonely" })
 	}
 	nodetest.Await(t, "its alarm is not raised", alarmed)
 	if _, err := n.propose(t.Context(), user.CreateEntry(user.User{Name: "bob@x.test", IM: true})); err != nil {

@@ -43,7 +43,7 @@ func (n *Node) openEnv() (router.Env, error) {
 		Listen:  func(stream string) router.Listener { return n.mesh.Listen(stream) },
 		FS:      vfs.Root(n.o.FS), // a feature's write to a full disk fails: the reserve is for the logs
 		DataDir: n.o.Config.Data, Reserve: n.reserveBytes,
-		Parts: []any{n.people, n.newPhoneSystem(), n.newUDSClients(), newArchivist(n), teller{n}, logHost{n}, clientNamer{n}, deviceHost{n}, n.shelf(), n.o.Recent, n.certs, acmeStore{n}, peers, checklistHost{net.DefaultResolver, n}, activityHost{n}},
+		Parts: []any{n.alarms, n.people, n.newPhoneSystem(), n.newUDSClients(), newArchivist(n), teller{n}, logHost{n}, clientNamer{n}, deviceHost{n}, n.shelf(), n.o.Recent, n.certs, acmeStore{n}, peers, checklistHost{net.DefaultResolver, n}, activityHost{n}},
 	}, nil
 }
 

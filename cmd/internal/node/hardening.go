@@ -18,7 +18,7 @@ const (
 
 func (n *Node) serveHardening(context.Context, uint32, rpc.Null) (hardening.Facts, error) {
 	f := hardening.Inspect(n.o.Config)
-	f.Node, f.Alarms = n.identity.Name, n.alarms.Active()
+	f.Node = n.identity.Name
 	f.SelfSigned = slices.ContainsFunc(n.certs.Sources(), func(s *certs.Source) bool {
 		leaf := s.Certificate().Leaf
 		return bytes.Equal(leaf.RawIssuer, leaf.RawSubject)

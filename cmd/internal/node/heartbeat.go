@@ -13,6 +13,7 @@ import (
 	"muster/internal/process/metric"
 	"muster/internal/rpc"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 )
 
@@ -280,29 +281,18 @@ func behindText(g *replication.Group, wanted uint64) string {
 	return textBehindIndex.Text(g.Name(), g.Applied(), wanted)
 }
 
-// faultAlarms raises an alarm for each broken link, slow or stalled disk, wrong clock, CPU shortage and node that is behind. nodeAlarms covers nodes that are down.
-func (n *Node) faultAlarms() {
-	want := map[string]map[string]monitor.Alarm{alarmLink: {}, alarmSlowDisk: {}, alarmBehind: {}, alarmStalled: {}, alarmClock: {}, alarmCPU: {}}
+// faultAlarms has an alarm for each fault. That of a node that is down waits for the log (downAlarms).
+func (n *Node) faultAlarms() (all []health.Alarm) {
 	t := n.topology()
 	for _, f := range append(n.faults(t), n.shortage.others.Silent(time.Now(), t)...) {
-		subject := f.Nodes[0]
-		if len(f.Nodes) > 1 {
-			subject += "+" + f.Nodes[1]
+		if f.Kind == monitor.FaultLink {
+			f.Text = n.shortage.explain(f.Text)
 		}
-		if alarms := want[f.Kind+"/"]; alarms != nil {
-			a := monitor.Alarm{Severity: monitor.Critical, Reason: f.Text}
-			if f.Kind == monitor.FaultBehind || f.Kind == monitor.FaultCPU {
-				a.Severity = monitor.Warning
-			}
-			if f.Kind == monitor.FaultLink {
-				a.Reason = n.shortage.explain(a.Reason)
-			}
-			alarms[subject] = a
+		if f.Kind != monitor.FaultNode {
+			all = append(all, f.Alarm())
 		}
 	}
-	for prefix, alarms := range want {
-		n.keepAlarms(prefix, alarms)
-	}
+	return all
 }
 
 func (n *Node) heartbeatSamples() []metric.Sample {

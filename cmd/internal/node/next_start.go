@@ -7,7 +7,6 @@ import (
 	"muster/cmd/internal/bootstrap"
 	"muster/internal/fault"
 	"muster/internal/phrase"
-	"muster/monitor"
 	"muster/replication/pki"
 )
 
@@ -26,10 +25,10 @@ func (n *Node) watchNextStart() {
 	for n.tick(nextStartStep) {
 		err := n.checkNextStart()
 		if err == nil {
-			n.alarms.Clear(alarmStartBlocked)
+			n.alarms.Clear(alarmStartBlocked.ID())
 		} else if failed { // a single failure may be a file that was being replaced
 			reason := textStartBlocked.Text(n.o.ConfigFile, fault.Explain(err))
-			n.alarms.Raise(monitor.Alarm{Name: alarmStartBlocked, Severity: monitor.Warning, Reason: reason})
+			n.alarms.Raise(alarmStartBlocked.Alarm(reason))
 		}
 		failed = err != nil
 	}

@@ -37,6 +37,7 @@ import (
 	"muster/internal/storage/forecast"
 	"muster/log"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 	"muster/replication/backup"
 	"muster/replication/mesh"
@@ -66,7 +67,7 @@ type Node struct {
 	clients   *xmpp.Server
 	logins    *history.Book
 	people    people // of the company's directory
-	alarms    *monitor.Alarms
+	alarms    *health.Alarms
 	runner    *monitor.Runner
 
 	tlsProfile tlspolicy.Profile // as last saved in tlsProfileFile
@@ -75,7 +76,6 @@ type Node struct {
 	edges    []monitor.Service // of the list
 	hearers  []edges.Hears     // of the control log's changes
 	carriers []edges.CallCarrier
-	reported map[string]bool // alarms of edges and features; pollHealth's goroutine's
 
 	space     *disk.Guard                 // below FS
 	spaceLive atomic.Pointer[config.Live] // nil until the state is open
@@ -126,10 +126,6 @@ type Node struct {
 	readiness monitor.Readiness
 	chain     parsedChain
 
-	certificateRaised struct {
-		sync.Mutex
-		names map[string]bool // alarms about certificates, as of the last look
-	}
 	refused     atomic.Pointer[string] // why clients refuse the certificate; nil or "": they do not
 	acceptedAt  atomic.Int64           // when the certificate was last found acceptable, in Unix nanoseconds
 	odd         atomic.Pointer[string] // how this node's tables differ from the majority's; nil: they do not
@@ -164,7 +160,7 @@ func (n *Node) openIdentity() (err error) {
 		return err
 	}
 	n.logger = n.o.Logger.With("node", n.identity.Name)
-	n.alarms = monitor.NewAlarms(n.logger)
+	n.alarms = health.NewAlarms(n.identity.Name, n.logger)
 	return nil
 }
 
@@ -309,6 +305,7 @@ func (n *Node) start() (err error) {
 	n.group.Handle(askFigures, n.serveFigures)
 	n.group.Handle(askHardening, n.serveHardening)
 	n.group.Handle(askAlarms, n.serveAlarms)
+	n.group.HandleWithin(askAction, actionTime, n.serveAction)
 	n.group.HandleWithin(askDiagnosis, longestDiagnosis, n.serveDiagnosis)
 	n.keeper = &replication.Gatekeeper{Group: n.group, Machine: n.machine, Mesh: n.mesh, Dir: n.o.Config.Data, Logger: n.logger, Audited: true}
 	n.keeper.Start(n.ctx)
@@ -352,8 +349,8 @@ func (n *Node) Router() *router.Router { return n.router }
 // Clients returns the client edge.
 func (n *Node) Clients() *xmpp.Server { return n.clients }
 
-// Alarms returns the node's alarms.
-func (n *Node) Alarms() *monitor.Alarms { return n.alarms }
+// Alarms returns the cluster's alarms as this node knows them.
+func (n *Node) Alarms() *health.Alarms { return n.alarms }
 
 // Identity returns who the node is.
 func (n *Node) Identity() *pki.Identity { return n.identity }
@@ -464,8 +461,7 @@ func (n *Node) close() error {
 // onRemoved raises the alarm of a node that is no member any more; it can only be joined anew.
 func (n *Node) onRemoved(reason string) {
 	n.logger.Error("node_removed", "reason", reason, "remedy", "empty the data directory, except for files/, and join again with a new token")
-	n.alarms.Raise(monitor.Alarm{Name: alarmRemoved, Severity: monitor.Critical,
-		Reason: textNodeRemoved.Text(reason)})
+	n.alarms.Raise(alarmRemoved.Alarm(textNodeRemoved.Text(reason)))
 	n.removed.Store(true)
 	if reason == mesh.Excluded {
 		n.exclude()

@@ -9,7 +9,6 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/rpc"
-	"muster/monitor"
 )
 
 // Each node knows how it is; the web console of any of them shows all.
@@ -57,11 +56,4 @@ func (n *Node) askAboutFigures(ctx context.Context) (out []adminapi.Figures) {
 	})
 	slices.SortFunc(out, func(a, b adminapi.Figures) int { return strings.Compare(a.Node, b.Node) })
 	return out
-}
-
-// askAboutAlarms returns the active alarms of each node that answers.
-func (n *Node) askAboutAlarms(ctx context.Context) map[string][]monitor.Alarm {
-	all := map[string][]monitor.Alarm{}
-	askAll(ctx, n, askAlarms, alarmsTime, rpc.Null{}, func(one nodeAlarms) { all[one.Node] = one.Active })
-	return all
 }

@@ -17,6 +17,7 @@ import (
 	"muster/internal/security/certs"
 	"muster/internal/testutil/testca"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 )
 
@@ -148,7 +149,7 @@ func checkFolder(t *testing.T, n *Node, ca *certs.CA, c bootstrap.Config) {
 		t.Fatal(err)
 	}
 	raised := func() bool {
-		return slices.ContainsFunc(n.Alarms().Active(), func(a monitor.Alarm) bool { return a.Name == alarmCertificate+"/bad.pem" })
+		return slices.ContainsFunc(n.Alarms().Active(), func(a health.Alarm) bool { return a.Name == monitor.AlarmCertificate.Name+"/bad.pem" })
 	}
 	nodetest.Await(t, "a bad certificate of the folder raises no alarm", raised)
 	if err := os.Remove(bad); err != nil {
@@ -177,7 +178,7 @@ func checkReload(t *testing.T, n *Node, ca *certs.CA, c bootstrap.Config) {
 	}
 	nodetest.Await(t, "a bad certificate raises no alarm", func() bool {
 		for _, a := range n.Alarms().Active() {
-			if a.Name == alarmCertificate {
+			if a.Name == monitor.AlarmCertificate.Name {
 				return true
 			}
 		}

@@ -2,7 +2,6 @@ package node
 
 import (
 	"encoding/json"
-	"fmt"
 	nethttp "net/http"
 	"strings"
 	"sync"
@@ -13,7 +12,7 @@ import (
 	"muster/feature/operations/notify"
 	"muster/feature/operations/notify/state"
 	"muster/fsm/config"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // TestAlarmsAreTold: an alarm and its end leave the house once each, also if the receiver refuses them at first; a new
@@ -57,14 +56,14 @@ func testAlarmsAreTold(t *testing.T) {
 	set("notify.after", "0s")
 	set("notify.webhook", hook.URL+"/a")
 	nodetest.Await(t, "the channel does not begin", func() bool { _, ok := state.Cursor(n.State(), "webhook"); return ok })
-	n.Alarms().Raise(monitor.Alarm{Name: "test-disk", Severity: monitor.Critical, Reason: "full"})
+	n.Alarms().Raise(health.Alarm{Name: "test-disk", Severity: health.Critical, Reason: "full"})
 	nodetest.Await(t, "the alarm is not told", func() bool { return said() == "/a raised test-disk" })
 	n.Alarms().Clear("test-disk")
 	nodetest.Await(t, "its end is not told", func() bool { return said() == "/a raised test-disk, /a cleared test-disk" })
 
 	set("notify.webhook", "")
 	nodetest.Await(t, "the channel does not end", func() bool { _, ok := state.Cursor(n.State(), "webhook"); return !ok })
-	n.Alarms().Raise(monitor.Alarm{Name: "test-late", Severity: monitor.Warning, Reason: "still"})
+	n.Alarms().Raise(health.Alarm{Name: "test-late", Severity: health.Warning, Reason: "still"})
 	nodetest.Await(t, "the alarm is not noted", func() bool { return state.Open(n.State())["test-late"].Reason == "still" })
 	set("notify.webhook", hook.URL+"/b")
 	nodetest.Await(t, "what is wrong is not told to a new destination", func() bool {
@@ -74,13 +73,5 @@ func testAlarmsAreTold(t *testing.T) {
 		if times != 1 {
 			t.Errorf("%s came %d times", id, times)
 		}
-	}
-}
-
-// TestAlarmNames: a node's own alarm has one name everywhere, and copies of a job's alarm are left out.
-func TestAlarmNames(t *testing.T) {
-	got := nodeAlarms{"n2", []monitor.Alarm{{Name: "certificate", Reason: "old"}, {Name: "job-failed/rooms@n1"}, {Name: "node-down/n3", Reason: "gone"}}}.named()
-	if want := []monitor.Alarm{{Name: "certificate@n2", Reason: "on n2: old"}, {Name: "node-down/n3", Reason: "gone"}}; fmt.Sprint(got) != fmt.Sprint(want) {
-		t.Errorf("got %v", got)
 	}
 }

@@ -39,7 +39,6 @@ var (
 	textTablesDiffer              = phrase.New("alarm.tables-differ", "replicated data differs between nodes (tables %v of the %s log); run muster replication status to find the node")
 	textFailedOver                = phrase.New("alarm.node-failed-over", "node %s: %s (%s); %s")
 	textServiceDown               = phrase.New("alarm.critical-service-down", "node %s: %s")
-	textOnNode                    = phrase.New("alarm.on-node", "on %s: %s")
 	textLogUnhealthy              = phrase.New("alarm.log-unhealthy", "%s log: %s")
 	textCertificateInUse          = phrase.New("certificate.in-use", "%s. In use until then: %s")
 	textPutBackDone               = phrase.New("alarm.node-put-back.done", "%s; its %s log ended at index %d instead of %d and has been resynchronized")

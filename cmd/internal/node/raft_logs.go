@@ -14,6 +14,7 @@ import (
 	"muster/internal/process/pause"
 	"muster/log"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 	"muster/store"
 )
@@ -157,7 +158,7 @@ func (n *Node) openGroups() (err error) {
 		CheckOtherLogs: n.directory.CheckOtherLogs(replication.ControlLog),
 		Exit:           n.o.Exit, Restart: n.o.Restart, Now: n.clusterTime, Patience: n.shortage.factor, DiskPatience: n.shortage.diskFactor,
 		OnUnhealthy: func(reason string) { n.onUnhealthy(&n.controlProgress, alarmReplication, reason) },
-		Peers:       n.peers, FormerMembers: n.identity.Peers, OnRemoved: n.onRemoved, OnReplaced: n.onReplaced, Service: n.criticalDown, Notices: n.notices,
+		Peers:       n.peers, FormerMembers: n.identity.Peers, OnRemoved: n.onRemoved, OnReplaced: n.onReplaced, Service: n.criticalDown,
 		Limits: func() replication.Limits { return n.catchUpLimits(replication.ControlLog) },
 	})
 	if err != nil {
@@ -243,14 +244,14 @@ func (n *Node) awaitIndex(g *replication.Group, p *progress, index uint64, waiti
 const copyStep = time.Second // between looks at a copy of the state that is arriving
 
 // onUnhealthy keeps what is wrong with a log on this node, and since when.
-func (n *Node) onUnhealthy(p *progress, alarm, reason string) {
+func (n *Node) onUnhealthy(p *progress, alarm health.Condition, reason string) {
 	p.unhealthy.Store(&reason)
 	n.runner.Poke()
 	if reason == "" {
-		n.alarms.Clear(alarm)
+		n.alarms.Clear(alarm.ID())
 		return
 	}
-	n.alarms.Raise(monitor.Alarm{Name: alarm, Severity: monitor.Critical, Reason: textLogUnhealthy.Text(p.name, reason)})
+	n.alarms.Raise(alarm.Alarm(textLogUnhealthy.Text(p.name, reason)))
 }
 
 // onMessagesReplaced has the router offer what a snapshot of the message log brought.

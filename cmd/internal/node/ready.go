@@ -11,6 +11,7 @@ import (
 	"muster/internal/network/heartbeat"
 	"muster/internal/process/metric"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 )
 
@@ -25,7 +26,7 @@ func (n *Node) readyIn(t monitor.Topology) monitor.NodeVerdict {
 	f := monitor.ReadyFacts{Now: time.Now(), Stopping: n.stopping.Load(), Draining: n.drain.active.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Clock: n.wrongClock(), Services: n.runner.Report(),
 		ClientService: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorumsIn(t), Unfit: n.unfit(t), ReadyElsewhere: t.ReadyElsewhere()}
 	if f.Certificate = textOf(&n.refused); f.Certificate != "" {
-		f.BetterElsewhere = n.betterElsewhere(t, n.health.control())
+		f.BetterElsewhere = n.betterElsewhere(t)
 	}
 	ready, reason := n.readiness.Ready(f)
 	return monitor.NodeVerdict{Ready: ready, Reason: reason, Unfit: cmp.Or(f.Clock, f.Unfit, f.NoCommit())}
@@ -71,7 +72,7 @@ func (s served) Verdict() monitor.NodeVerdict { return s.n.Verdict() }
 func (n *Node) quorums() []monitor.Quorum { return n.quorumsIn(n.topology()) }
 
 func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
-	names, health := map[uint32]string{}, n.health.get()
+	names, replicas := map[uint32]string{}, n.health.get()
 	for _, peer := range cluster.Nodes(n.machine) {
 		names[peer.ID] = peer.Name
 	}
@@ -80,8 +81,8 @@ func (n *Node) quorumsIn(t monitor.Topology) []monitor.Quorum {
 		q := monitor.Quorum{Messages: i == 1, SinceLeaderContact: g.LeaderContact(), SinceCommit: g.SinceCommit(),
 			Behind: n.standing.lag().Lag > monitor.CaughtUpLag, LedElsewhere: t.ReadyElsewhere()}
 		var said []replication.NodeHealth
-		if i < len(health) {
-			said = health[i]
+		if i < len(replicas) {
+			said = replicas[i]
 		}
 		for _, id := range g.Voters() {
 			name := names[id]
@@ -124,19 +125,14 @@ func (n *Node) quorumSamples() (out []metric.Sample) {
 	return slices.Concat(out, n.toleranceSamples(), n.heartbeatSamples())
 }
 
-// majorityAlarms says that the cluster has no majority, or would have none without one more node.
-func (n *Node) majorityAlarms() {
-	var want []monitor.Alarm
-	if !n.removed.Load() {
-		want = monitor.QuorumAlarms(n.identity.Name, time.Now(), n.quorums())
+// quorumAlarms says that the cluster has no quorum, or would have none without one more node.
+func (n *Node) quorumAlarms() []health.Alarm {
+	if n.removed.Load() {
+		return nil
 	}
-	for _, a := range want {
-		a.Reason = n.shortage.explain(a.Reason)
-		n.alarms.Raise(a)
+	all := monitor.QuorumAlarms(n.identity.Name, time.Now(), n.quorums())
+	for i, a := range all {
+		all[i].Reason = n.shortage.explain(a.Reason)
 	}
-	for _, name := range []string{monitor.AlarmQuorumLost, monitor.AlarmMessageQuorumLost, monitor.AlarmNoCommit, monitor.AlarmQuorumAtRisk} {
-		if !slices.ContainsFunc(want, func(a monitor.Alarm) bool { return a.Name == name }) {
-			n.alarms.Clear(name)
-		}
-	}
+	return all
 }

@@ -1,13 +1,10 @@
 package node
 
 import (
-	"encoding/json"
-	"errors"
 	"fmt"
 	"io"
 	nethttp "net/http"
 	"net/http/httptest"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -18,8 +15,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/fsm/config"
 	"muster/log"
-	"muster/monitor"
-	"muster/replication"
+	"muster/monitor/health"
 )
 
 // opened starts a node of its own and waits until it is ready.
@@ -71,7 +67,7 @@ func testReadyPage(t *testing.T) {
 	expect("client service started", 200, "ok")
 	n.onRemoved("it was removed")
 	expect("removed", 503, "removed from the cluster")
-	n.majorityAlarms()
+	time.Sleep(healthStep)
 	if a := n.alarms.Active(); len(a) == 0 || a[0].Name != "node-removed" || strings.Contains(fmt.Sprint(a), "majority") {
 		t.Errorf("a removed node says %+v", a)
 	}
@@ -80,60 +76,64 @@ func testReadyPage(t *testing.T) {
 	}
 }
 
-// TestCertificatesAreJudged: the domain, the setting and the file decide; every node's word reaches the others.
+// TestCertificatesAreJudged: the domain, the setting and the file decide.
 func TestCertificatesAreJudged(t *testing.T) { nodetest.Run(t, testCertificatesAreJudged) }
 
 func testCertificatesAreJudged(t *testing.T) {
 	n := opened(t)
-	n.certificateAlarms()
-	if a := n.alarms.Active(); len(a) != 0 {
+	if a := n.certificateAlarms(); len(a) != 0 {
 		t.Fatalf("a good certificate raises %+v", a)
 	}
 	if _, err := n.propose(t.Context(), config.AddDomainEntry("other.test")); err != nil {
 		t.Fatal(err)
 	}
-	n.certificateAlarms()
-	notices := n.notices()
-	if len(notices) != 1 || notices[0].Name != alarmCertificate || notices[0].Severity != string(monitor.Critical) || !strings.Contains(notices[0].Reason, "does not cover other.test") || !strings.Contains(notices[0].Reason, n.o.Config.Cert) {
-		t.Fatalf("notices %+v", notices)
+	alarms := n.certificateAlarms()
+	if len(alarms) != 1 || alarms[0].Name != "certificate" || alarms[0].Severity != health.Critical || !strings.Contains(alarms[0].Reason, "does not cover other.test") || !strings.Contains(alarms[0].Reason, n.o.Config.Cert) {
+		t.Fatalf("alarms %+v", alarms)
 	}
 	if ok, why := n.ready(); !ok {
 		t.Errorf("the only node is not ready, which helps nobody: %s", why)
 	}
 
-	better := func(ready bool, other replication.NodeHealth) bool {
+	if _, err := n.propose(t.Context(), cluster.TokenEntry(cluster.HashToken([]byte("t")), time.Now().Add(time.Hour))); err != nil {
+		t.Fatal(err)
+	}
+	member := cluster.Member{Name: "two", ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}
+	if _, err := n.propose(t.Context(), cluster.JoinEntry(cluster.HashToken([]byte("t")), member)); err != nil {
+		t.Fatal(err)
+	}
+	better := func(ready bool, answers ...health.Statement) bool {
 		topology := n.topology()
 		report := topology.Reports[1]
 		report.State.Ready = ready
 		topology.Reports[2] = report
 
-		other.Node = 2
-		return n.betterElsewhere(topology, []replication.NodeHealth{{Node: 1, Reachable: true}, other})
+		n.alarms.Hear(n.inService(), answers)
+		return n.betterElsewhere(topology)
 	}
-	good := replication.NodeHealth{Reachable: true}
+	good := health.Statement{Node: "two"}
 	if better(true, good) {
 		t.Error("a report from before the new domain is trusted")
 	}
 
 	time.Sleep(3 * healthStep)
-	if !better(true, good) || better(false, good) || better(true, replication.NodeHealth{}) ||
-		better(true, replication.NodeHealth{Reachable: true, Notices: notices}) {
+	if !better(true, good) || better(false, good) || better(true) ||
+		better(true, health.Statement{Node: "two", Active: alarms}) {
 		t.Error("who has a better certificate is judged wrongly")
 	}
 	if _, err := n.propose(t.Context(), config.RemoveDomainEntry("other.test")); err != nil {
 		t.Fatal(err)
 	}
-	n.certificateAlarms()
-	if len(n.notices()) != 0 {
-		t.Errorf("still %+v", n.notices())
+	if a := n.certificateAlarms(); len(a) != 0 {
+		t.Errorf("still %+v", a)
 	}
 	_, metrics := page(t, n, "/metrics")
-	for _, c := range []string{alarmCertificate, alarmNodeCertificate, alarmAuthority} {
+	for _, c := range []string{"certificate", "node-certificate", "cluster-authority"} {
 		if !strings.Contains(metrics, fmt.Sprintf(`muster_certificate_problem{certificate=%q} 0`, c)) || !strings.Contains(metrics, fmt.Sprintf(`muster_certificate_valid_until_seconds{certificate=%q}`, c)) {
 			t.Errorf("no metrics of %s", c)
 		}
 	}
-	later := map[string]string{}
+	later := map[health.Condition]string{}
 	for _, c := range n.certificates(n.mesh.Identity().Cert.NotAfter.Add(time.Hour)) {
 		later[c.alarm] = c.Problem
 	}
@@ -145,71 +145,6 @@ func testCertificatesAreJudged(t *testing.T) {
 	}
 	if !strings.Contains(later[alarmAuthority], "muster backup") {
 		t.Errorf("half a year before the authority's end: %v", later)
-	}
-}
-
-// TestNoticesOfOthers: what another node says of itself stands here until it says otherwise.
-func TestJobAlarmsAreShared(t *testing.T) { nodetest.Run(t, testJobAlarmsAreShared) }
-
-func testJobAlarmsAreShared(t *testing.T) {
-	for _, prefix := range jobAlarms {
-		declared := func(d monitor.AlarmDeclaration) bool { return strings.HasPrefix(d.Name, prefix) }
-		if !slices.ContainsFunc(monitor.DeclaredAlarms(), declared) {
-			t.Errorf("%s is not declared", prefix)
-		}
-	}
-	n := opened(t)
-	n.alarms.Raise(monitor.Alarm{Name: "calendar-failed", Severity: monitor.Warning})
-	n.alarms.Raise(monitor.Alarm{Name: "backup-failed@two", Severity: monitor.Warning})
-	if got := n.notices(); len(got) != 1 || got[0].Name != "calendar-failed" {
-		t.Errorf("passed on %+v", got)
-	}
-	var one, two nodeAlarms
-	if err := errors.Join(json.Unmarshal([]byte(`{"node":"one","active":[{"name":"calendar-failed@two"}]}`), &one),
-		json.Unmarshal([]byte(`{"node":"two","active":[{"name":"calendar-failed"}]}`), &two)); err != nil {
-		t.Fatal(err)
-	}
-	if got := append(one.named(), two.named()...); len(got) != 1 || got[0].Name != "calendar-failed" {
-		t.Errorf("notified %+v", got)
-	}
-}
-
-func TestNoticesOfOthers(t *testing.T) { nodetest.Run(t, testNoticesOfOthers) }
-
-func testNoticesOfOthers(t *testing.T) {
-	n := opened(t)
-	if _, err := n.propose(t.Context(), cluster.TokenEntry(cluster.HashToken([]byte("t")), time.Now().Add(time.Hour))); err != nil {
-		t.Fatal(err)
-	}
-	member := cluster.Member{Name: "two", ClusterAddr: "127.0.0.1:1", NewestVersion: log.NewestVersion}
-	if _, err := n.propose(t.Context(), cluster.JoinEntry(cluster.HashToken([]byte("t")), member)); err != nil {
-		t.Fatal(err)
-	}
-	two, _ := cluster.NodeByName(n.machine, "two")
-	said := replication.NodeHealth{Node: two.ID, Reachable: true, Notices: []replication.Notice{{Name: "certificate", Severity: "critical", Reason: "it expired", Since: time.Now()}}}
-	if _, err := json.Marshal(said); err != nil {
-		t.Fatal(err)
-	}
-	has := func() bool {
-		for _, a := range n.alarms.Active() {
-			if a.Name == "certificate@two" {
-				return a.Severity == monitor.Critical && a.Reason == "on two: it expired"
-			}
-		}
-		return false
-	}
-	n.noticeAlarms([]replication.NodeHealth{said})
-	if !has() || len(n.notices()) != 0 {
-		t.Errorf("alarms %+v, told on %+v", n.alarms.Active(), n.notices())
-	}
-	n.noticeAlarms([]replication.NodeHealth{{Node: two.ID}})
-	if !has() {
-		t.Error("silence ended the alarm")
-	}
-	said.Notices = nil
-	n.noticeAlarms([]replication.NodeHealth{said})
-	if has() {
-		t.Error("it stands though the node is well")
 	}
 }
 

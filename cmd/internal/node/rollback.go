@@ -1,10 +1,14 @@
 package node
 
 import (
+	"errors"
 	"fmt"
+	"io/fs"
+	"maps"
+	"slices"
 
 	"muster/fsm/cluster"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 	"muster/replication/pki"
 )
@@ -20,8 +24,7 @@ func (n *Node) clearMarked() error {
 			continue
 		}
 		n.logger.Warn("log_emptied", "log", name, "reason", a.Reason)
-		n.alarms.Raise(monitor.Alarm{Name: alarmAnew + name, Severity: monitor.Warning, Since: a.At,
-			Reason: textBeganAnew.Text(name, a.Reason, replication.LogDir(n.o.Config.Data, name))})
+		n.alarms.Raise(alarmAnew.Of(name).AlarmSince(a.At, textBeganAnew.Text(name, a.Reason, replication.LogDir(n.o.Config.Data, name))))
 		if len(a.Peers) > 0 { // without its state the node knows the others from here
 			n.identity.Peers = a.Peers
 			err = n.identity.Save(n.o.Config.Data)
@@ -45,12 +48,12 @@ func (n *Node) peers() (out []pki.Peer) {
 }
 
 // rollbackAlarms tells of nodes that came back with older data than they had.
-func (n *Node) rollbackAlarms() {
-	nodes, lost := map[string]monitor.Alarm{}, map[string]monitor.Alarm{}
+func (n *Node) rollbackAlarms() (all []health.Alarm) {
+	nodes := map[string]health.Alarm{}
 	for _, g := range n.logs() {
 		for _, p := range g.Rollbacks() {
 			if p.Node == 0 {
-				lost[g.Name()] = monitor.Alarm{Severity: monitor.Critical, Since: p.Since, Reason: textRecordsLost.Text(p.Has, g.Name(), p.Had)}
+				all = append(all, alarmLost.Of(g.Name()).AlarmSince(p.Since, textRecordsLost.Text(p.Has, g.Name(), p.Had)))
 				continue
 			}
 			name := fmt.Sprint(p.Node)
@@ -59,20 +62,22 @@ func (n *Node) rollbackAlarms() {
 			}
 			nodes[name] = rollbackAlarm(nodes[name], name, g.Name(), p)
 		}
+
+		if _, err := n.o.FS.Stat(replication.LogDir(n.o.Config.Data, g.Name()) + ".replaced"); errors.Is(err, fs.ErrNotExist) {
+			n.alarms.Clear(alarmAnew.Of(g.Name()).ID())
+		}
 	}
-	n.keepAlarms(alarmPutBack, nodes)
-	n.keepAlarms(alarmLost, lost)
+	return slices.AppendSeq(all, maps.Values(nodes))
 }
 
 // rollbackAlarm is the alarm about a node, with what one more log of it says.
-func rollbackAlarm(a monitor.Alarm, name, log string, p replication.Rollback) monitor.Alarm {
+func rollbackAlarm(a health.Alarm, name, log string, p replication.Rollback) health.Alarm {
 	if a.Reason == "" {
-		a = monitor.Alarm{Severity: monitor.Warning, Since: p.Since,
-			Reason: textNodePutBack.Text(name)}
+		a = alarmPutBack.Of(name).AlarmSince(p.Since, textNodePutBack.Text(name))
 	}
 	progress := textPutBackDone
 	if !p.Done {
-		a.Severity, progress = monitor.Critical, textPutBackRunning
+		a.Severity, progress = health.Critical, textPutBackRunning
 	}
 	a.Reason = progress.Text(a.Reason, log, p.Has, p.Had)
 	return a

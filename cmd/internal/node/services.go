@@ -135,7 +135,7 @@ func (n *Node) Operator() *operate.Operator {
 		Topology:       n.topology,
 		Drain:          n.requestDrain,
 		Checkers:       func() []health.Checker { return partsAs[health.Checker](n) },
-		NodeAlarms:     n.askAboutAlarms,
+		HearAlarms:     n.hearAlarms,
 		Checklist:      part[operate.Checklist](n),
 		Hardening:      n.askAboutHardening,
 		CheckNetwork:   true,

@@ -28,7 +28,7 @@ func TestSessionCopyAlarms(t *testing.T) {
 
 		time.Sleep(sessionCopyDelay)
 		got := sessionCopyAlarms(failures, nodes)
-		if len(got) != 1 || !strings.Contains(got["running"].Reason, "no answer") {
+		if len(got) != 1 || got[0].Name != "session-replication/running" || !strings.Contains(got[0].Reason, "no answer") {
 			t.Errorf("got %v, want one alarm with the cause", got)
 		}
 	})

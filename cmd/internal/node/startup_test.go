@@ -14,7 +14,7 @@ import (
 	"muster/cmd/internal/nodetest"
 	"muster/edges/http/adminapi"
 	"muster/internal/network/sockets"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 )
 
@@ -64,8 +64,8 @@ func testNextStart(t *testing.T) {
 
 	n := nodetest.StartReady(t, Open, o)
 	blocked := func(cause string) bool {
-		return slices.ContainsFunc(n.Alarms().Active(), func(a monitor.Alarm) bool {
-			return a.Name == alarmStartBlocked && strings.Contains(a.Reason, cause)
+		return slices.ContainsFunc(n.Alarms().Active(), func(a health.Alarm) bool {
+			return a.Is(alarmStartBlocked) && strings.Contains(a.Reason, cause)
 		})
 	}
 	check(os.WriteFile(o.ConfigFile, []byte("typo: 1"), 0o600))

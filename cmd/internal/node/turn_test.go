@@ -14,7 +14,6 @@ import (
 	"muster/edges/turn/relay"
 	"muster/fsm/user"
 	"muster/internal/model/turnnode"
-	"muster/monitor"
 	"muster/monitor/health"
 	"muster/replication/backup"
 )
@@ -22,7 +21,7 @@ import (
 type turnService interface {
 	turnnode.Cluster
 	health.Checker
-	monitor.Reporter
+	health.Reporter
 }
 
 func (l *lab) turnStatus() turnnode.Status { return part[turnService](l.Node).Poll(l.t.Context())[0] }

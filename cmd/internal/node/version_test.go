@@ -194,7 +194,7 @@ func TestUnsupportedVersionStopsTheLogAndAllJobs(t *testing.T) {
 		wantHalt := func(when string) {
 			time.Sleep(30 * time.Second)
 			m.wantVersion(log.NewestVersion, when)
-			if alarms := toJSON(m.alarms.Active()); m.serves() || !strings.Contains(alarms, monitor.AlarmVersion) {
+			if alarms := toJSON(m.alarms.Active()); m.serves() || !strings.Contains(alarms, monitor.AlarmVersion.Name) {
 				t.Errorf("%s: serves: %v, alarms: %s", when, m.serves(), alarms)
 			}
 			for _, job := range m.router.Jobs().Statuses() {
@@ -228,7 +228,7 @@ func TestOutdatedMemberBlocksEverythingButItsRemoval(t *testing.T) {
 				t.Errorf("the job %s runs", job.Name)
 			}
 		}
-		for _, want := range []string{monitor.AlarmVersion, "on old is older than 2.0", "upgrade all nodes to 2.0 first", "stop all nodes"} {
+		for _, want := range []string{monitor.AlarmVersion.Name, "on old is older than 2.0", "upgrade all nodes to 2.0 first", "stop all nodes"} {
 			if alarms := toJSON(m.alarms.Active()); !strings.Contains(alarms, want) {
 				t.Errorf("%q is missing in %s", want, alarms)
 			}

@@ -13,6 +13,7 @@ import (
 	"muster/cmd/internal/node/options"
 	"muster/fsm"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/replication"
 	"muster/replication/pki"
 	"muster/router"
@@ -25,7 +26,7 @@ type Node interface {
 	Stop(context.Context) error
 	Kill()
 
-	Alarms() *monitor.Alarms
+	Alarms() *health.Alarms
 	Features() []router.Feature
 	Group() *replication.Group
 	Identity() *pki.Identity

@@ -13,7 +13,6 @@ import (
 
 	"muster/feature/messaging/bots"
 	"muster/internal/testutil/slow"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -52,12 +51,11 @@ func (b *botRig) wantLossReported(want bool) {
 	b.t.Helper()
 	for _, n := range b.nodes {
 		f := featureOf[*bots.Feature](n)
-		alarmed := slices.ContainsFunc(f.Alarms(), func(a monitor.Alarm) bool {
+		alarmed := slices.ContainsFunc(f.Alarms(), func(a health.Alarm) bool {
 			return a.Name == "webhook-rate-limited" && strings.Contains(a.Reason, "refused 20 messages")
 		})
-		results, err := f.Checks()[0].Run(b.t.Context())
-		if err != nil || alarmed != want || (results[0].Status == health.Warning) != want {
-			b.t.Errorf("node %d: alarms %v, health %v, %v", n.id, f.Alarms(), results, err)
+		if alarmed != want {
+			b.t.Errorf("node %d: alarms %v", n.id, f.Alarms())
 		}
 	}
 }

@@ -14,18 +14,18 @@ import (
 	"muster/internal/jid"
 	"muster/internal/operation"
 	"muster/internal/testutil/freeport"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 func (o *callOffice) hasAlarm(prefix string) bool {
 	for id, n := range o.nodes {
-		all := o.services[id].(monitor.Reporter).Alarms()
+		all := o.services[id].(health.Reporter).Alarms()
 		for _, f := range n.features {
 			if f, ok := f.(*callcontrol.Feature); ok {
 				all = append(all, f.Alarms()...)
 			}
 		}
-		if slices.ContainsFunc(all, func(a monitor.Alarm) bool { return strings.HasPrefix(a.Name, prefix) }) {
+		if slices.ContainsFunc(all, func(a health.Alarm) bool { return strings.HasPrefix(a.Name, prefix) }) {
 			return true
 		}
 	}

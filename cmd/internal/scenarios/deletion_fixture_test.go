@@ -29,7 +29,7 @@ import (
 	"muster/internal/storage/bucket/buckettest"
 	"muster/internal/testutil/simnet"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -261,7 +261,7 @@ func (w *deletionWorld) wantDeleted(when string, want ...string) {
 }
 
 func (w *deletionWorld) alarmed() bool {
-	return slices.ContainsFunc(w.compliance().Alarms(), func(a monitor.Alarm) bool { return a.Name == "retention-pending" })
+	return slices.ContainsFunc(w.compliance().Alarms(), func(a health.Alarm) bool { return a.Name == "retention-pending" })
 }
 
 func (w *deletionWorld) deleteUsers() {

@@ -27,7 +27,7 @@ import (
 	"muster/internal/storage/bucket/buckettest"
 	"muster/internal/testutil/simnet"
 	"muster/internal/testutil/slow"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // deletionPaths are the rows for deletiontest.Paths. Each deletes exactly what it lists.
@@ -276,7 +276,7 @@ func TestPeersKeepTheirAttachments(t *testing.T) {
 	slow.Test(t)
 	withDeletionWorld(t, fileSetup{}, func(w *deletionWorld) {
 		alarmed := func() bool {
-			return slices.ContainsFunc(w.uploads().Alarms(), func(a monitor.Alarm) bool { return a.Name == "files-peer" })
+			return slices.ContainsFunc(w.uploads().Alarms(), func(a health.Alarm) bool { return a.Name == "files-peer" })
 		}
 		w.network.Cut(peerHost(1, "a"), peerHost(1, "b"))
 		w.must(user.PurgeEntry(at("ann")))

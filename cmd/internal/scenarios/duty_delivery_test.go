@@ -17,7 +17,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/testutil/simnet"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 const onlyOwnClients = "only from the chat clients of its own cluster"
@@ -172,7 +172,7 @@ func TestDutyAtItsLimit(t *testing.T) {
 			}
 		}
 		alarmed := func() bool {
-			return slices.ContainsFunc(featureOf[*duties.Feature](m.living()).Alarms(), func(a monitor.Alarm) bool { return a.Name == "duty-full" })
+			return slices.ContainsFunc(featureOf[*duties.Feature](m.living()).Alarms(), func(a health.Alarm) bool { return a.Name == "duty-full" })
 		}
 
 		open(0, 179)

@@ -19,7 +19,7 @@ import (
 	"muster/internal/storage/blob"
 	"muster/internal/storage/bucket/buckettest"
 	"muster/internal/testutil/slow"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // fileCluster is a cluster on a virtual clock whose nodes run their file maintenance.
@@ -175,7 +175,7 @@ func (c *fileCluster) status() *files.Status { return c.do("file.status", nil).(
 
 func (c *fileCluster) alarmed(name string) bool {
 	for node, f := range c.all {
-		if !c.nodes[node].dead && slices.ContainsFunc(f.Alarms(), func(a monitor.Alarm) bool { return a.Name == name }) {
+		if !c.nodes[node].dead && slices.ContainsFunc(f.Alarms(), func(a health.Alarm) bool { return a.Name == name }) {
 			return true
 		}
 	}

@@ -13,7 +13,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/security/certs"
 	"muster/internal/testutil/xmpptest"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // abroad is a node that listens for other servers, and a partner of which the test plays the server.
@@ -187,7 +187,7 @@ func TestPartnersAreSlowedDown(t *testing.T) {
 	a.knocks().Until("<policy-violation ")
 	l.Send(words("bob@"+partnerDomain, "alice@"+domain, strings.Repeat("x", 6000)))
 	l.Until("<policy-violation ")
-	if alarms := a.services[0].(monitor.Reporter).Alarms(); len(alarms) != 1 || alarms[0].Name != "server-limited/"+partnerDomain || !strings.Contains(alarms[0].Reason, "max_stanza_bytes") {
+	if alarms := a.services[0].(health.Reporter).Alarms(); len(alarms) != 1 || alarms[0].Name != "server-limited/"+partnerDomain || !strings.Contains(alarms[0].Reason, "max_stanza_bytes") {
 		t.Errorf("alarms: %+v", alarms)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"muster/internal/network/sockets"
 	"muster/internal/sip/media"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // The peers of the softphone tests, on virtual time: a scripted PBX, scripted Jingle clients and a fake media bridge.
@@ -207,10 +208,10 @@ func (w *softphoneWorld) wantReleased() {
 
 func (w *softphoneWorld) alarms() (text string) {
 	for id, n := range w.nodes {
-		text += fmt.Sprint(w.office.services[id].(monitor.Reporter).Alarms())
+		text += fmt.Sprint(w.office.services[id].(health.Reporter).Alarms())
 		for _, f := range n.features {
 			if fmt.Sprintf("%T", f) == "*softphone.Feature" {
-				text += fmt.Sprint(f.(monitor.Reporter).Alarms())
+				text += fmt.Sprint(f.(health.Reporter).Alarms())
 			}
 		}
 	}

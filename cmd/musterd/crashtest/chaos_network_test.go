@@ -12,6 +12,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // cutTime is how long a partition lasts.
@@ -223,7 +224,7 @@ func (c *trial) awaitAlarm(n *node, name string, want bool, limit time.Duration)
 	if !eventually(limit, 100*time.Millisecond, func() bool {
 		var got adminapi.Alarms
 		err := n.call(2*time.Second, http.MethodGet, "/alarms", nil, &got)
-		return err == nil && want == slices.ContainsFunc(got.Active, func(a monitor.Alarm) bool { return a.Name == name })
+		return err == nil && want == slices.ContainsFunc(got.Active, func(a health.Alarm) bool { return a.Name == name })
 	}) {
 		c.t.Errorf("%s: alarm %s should be %v, and is not after %v", n.name, name, want, limit)
 	} else if want {

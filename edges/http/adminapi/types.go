@@ -11,6 +11,7 @@ import (
 	"muster/fsm/config"
 	"muster/internal/storage/forecast"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // SocketName is the socket's file name in the data folder.
@@ -210,16 +211,17 @@ type Service struct {
 
 // Services is the state of a node's services.
 type Services struct {
-	Node     string          `json:"node"`
-	Services []Service       `json:"services"`
-	Alarms   []monitor.Alarm `json:"alarms,omitempty"`
+	Node     string         `json:"node"`
+	Services []Service      `json:"services"`
+	Alarms   []health.Alarm `json:"alarms,omitempty"`
 }
 
-// Alarms is a node's active alarms and recent history.
+// Alarms has the cluster's active alarms, and the recent history that a node has seen.
 type Alarms struct {
-	Node    string          `json:"node"`
-	Active  []monitor.Alarm `json:"active"`
-	History []monitor.Event `json:"history"`
+	Node    string           `json:"node"`
+	Active  []health.Alarm   `json:"active"`
+	Silent  []health.Silence `json:"silent,omitempty"` // nodes whose current alarms are unknown
+	History []health.Event   `json:"history"`
 }
 
 // Session is one connected client.
@@ -257,7 +259,8 @@ type Status struct {
 	Nodes    []ReplicationNode `json:"nodes"` // as to the control log
 	Logs     []LogReplication  `json:"logs"`  // the logs beside the control log
 	Certs    []Certificate     `json:"certificates"`
-	Alarms   []monitor.Alarm   `json:"alarms"`
+	Alarms   []health.Alarm    `json:"alarms"`
+	Silent   []health.Silence  `json:"silent,omitempty"` // nodes whose current alarms are unknown
 
 	Disk       *forecast.Forecast `json:"disk_forecast,omitempty"` // of this node
 	FIPSModule string             `json:"fips_module,omitempty"`   // version of Go's cryptographic module, if this node runs in FIPS mode
@@ -359,6 +362,9 @@ type Replication struct {
 
 	monitor.NodeVerdict          // of the answering node
 	Problems            []string `json:"problems,omitempty"` // why the answering node has no quorum, lags, diverges or cannot serve
+
+	Alarms []health.Alarm   `json:"alarms"`           // of all nodes
+	Silent []health.Silence `json:"silent,omitempty"` // nodes whose current alarms are unknown
 }
 
 // Unreachable returns the names of the nodes that did not answer, so that their tables were not compared.

@@ -6,11 +6,12 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // incident is an alarm of the cluster's history, which is replicated and so the same on every node.
 type incident struct {
-	monitor.Alarm
+	health.Alarm
 	Until time.Time // zero: it is still active
 }
 
@@ -21,6 +22,7 @@ func (q *request) alarmHistory() (all []incident, from time.Time) {
 		Events []struct {
 			Time, Since                    time.Time
 			Event, Alarm, Severity, Reason string
+			Nodes                          []string
 		}
 	}
 	if err := q.c.o.Executor.Call(q.Context(), "alarm.history", map[string]int{"limit": limit}, &history); err != nil {
@@ -29,7 +31,7 @@ func (q *request) alarmHistory() (all []incident, from time.Time) {
 
 	seen := map[string]bool{}
 	for _, e := range history.Events {
-		one := incident{Name: e.Alarm, Severity: monitor.Severity(e.Severity), Reason: e.Reason, Since: e.Since}
+		one := incident{Name: e.Alarm, Severity: health.Status(e.Severity), Reason: e.Reason, Since: e.Since, On: e.Nodes}
 		if e.Event == "cleared" {
 			one.Until = e.Time
 		}
@@ -47,21 +49,21 @@ func (q *request) alarmHistory() (all []incident, from time.Time) {
 }
 
 // outageAlarms are those during which no user can send a message or change anything.
-var outageAlarms = []string{monitor.AlarmQuorumLost, monitor.AlarmMessageQuorumLost, monitor.AlarmNoCommit}
+var outageAlarms = []health.Condition{monitor.AlarmQuorumLost, monitor.AlarmMessageQuorumLost, monitor.AlarmNoCommit}
 
 // level says how an incident affects the service.
 func (i incident) level() level {
 	switch {
-	case slices.Contains(outageAlarms, i.Name):
+	case slices.ContainsFunc(outageAlarms, func(c health.Condition) bool { return i.Name == c.Name }):
 		return serious
-	case i.Severity == monitor.Critical:
+	case i.Severity == health.Critical:
 		return warning
 	}
 	return well
 }
 
 // ongoingOutages returns the outages that this node sees now. They cannot be in the history yet.
-func ongoingOutages(active []monitor.Alarm) (all []incident) {
+func ongoingOutages(active []health.Alarm) (all []incident) {
 	for _, a := range active {
 		if one := (incident{Alarm: a}); one.level() == serious {
 			all = append(all, one)

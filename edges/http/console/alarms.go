@@ -5,14 +5,16 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/internal/operation"
+	"muster/monitor/health"
 )
 
 const endedShown = 15 // alarms
 
 type alarmsPage struct {
-	Tasks []task
-	Ended []endedAlarm
-	Count int
+	Tasks  []task
+	Ended  []endedAlarm
+	Count  int
+	Silent []health.Silence
 }
 
 // endedAlarm is an alarm of the past.
@@ -27,7 +29,7 @@ func showAlarms(q *request) error {
 	if err != nil {
 		return err
 	}
-	page := alarmsPage{Tasks: tasks(a.Active, q.picture(), q.texts), Count: len(a.Active)}
+	page := alarmsPage{Tasks: tasks(a.Active, q.picture(), q.texts), Count: len(health.Distinct(a.Active)), Silent: a.Silent}
 
 	incidents, _ := q.alarmHistory()
 	for _, i := range incidents {

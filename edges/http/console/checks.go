@@ -1,14 +1,12 @@
 package console
 
 import (
-	"cmp"
 	"slices"
 	"strings"
 
 	"muster/edges/http/adminapi"
 	"muster/internal/admin/federationapi"
 	"muster/internal/operation"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -98,7 +96,6 @@ func (q *request) findingOf(r health.Result) finding {
 		f.Level = warning
 	}
 	if r.Name == health.AlarmResult {
-		r.Page = cmp.Or(strings.TrimPrefix(taskOf(monitor.Alarm{Name: r.Subject}, q.texts).URL(), Root), r.Page)
 		f.Alarm = r.Subject
 		f.Alarms = nil // the title names it
 	}

@@ -69,6 +69,9 @@ type Options struct {
 	Figures  func(ctx context.Context) []adminapi.Figures // of the nodes that answer
 	Online   func(user jid.JID) bool                      // reports whether a user has an available session
 	Logger   *slog.Logger
+
+	// RunOn runs the action of an alarm on the named node.
+	RunOn func(ctx context.Context, node string, o operation.Operation, in any) (any, error)
 }
 
 // Console serves the pages.

@@ -360,7 +360,7 @@ func (q *request) runView(ctx context.Context, v *operationView, values map[stri
 	if err != nil {
 		return err
 	}
-	out, err := q.c.o.Executor.Do(ctx, v.Operation, in)
+	out, err := q.do(ctx, v.Operation, in)
 	if err != nil {
 		q.noteRefusal(v.Operation, in, err)
 		return err

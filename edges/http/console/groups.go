@@ -5,6 +5,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // groupView is a redundancy group as pages draw it.
@@ -76,6 +77,10 @@ func nodesOf(p *picture) []nodeView {
 					v.State = "Not ready"
 				}
 			}
+		case v.HA.State == monitor.HANormal && slices.ContainsFunc(p.Status.Silent, func(s health.Silence) bool { return s.Node == n.Name }):
+			v.Icon, v.State = "unknown", "Unknown"
+		case v.HA.State == monitor.HANormal && slices.ContainsFunc(p.Status.Alarms, func(a health.Alarm) bool { return a.Affects(n.Name) }):
+			v.Icon, v.State = "warn", "Needs attention"
 		case v.HA.State == monitor.HABackupMode || v.HA.State == monitor.HATakingOver:
 			v.Icon = "info"
 		case v.HA.State == monitor.HANormal || v.HA.State == "":

@@ -2,9 +2,8 @@ package console
 
 import (
 	"cmp"
+	"muster/monitor/health"
 	"strings"
-
-	"muster/monitor"
 )
 
 // helpPages maps a path below Root to the page of the operator guide that explains it.
@@ -125,7 +124,7 @@ func pageHelp(path string) string {
 }
 
 // AlarmHelp returns the target in the manual that explains an alarm: its row in the generated reference.
-func AlarmHelp(name string) string { return "reference/alarms.md#" + monitor.AlarmKind(name) }
+func AlarmHelp(name string) string { return "reference/alarms.md#" + health.Lookup(name).Kind() }
 
 // manualURL returns the URL of a target, or "" if the console has no manual.
 func (v *view) manualURL(target string) string {

@@ -12,7 +12,7 @@ import (
 	"muster/internal/admin/ssoapi"
 	"muster/internal/draft"
 	"muster/internal/fault"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/secret"
 )
 
@@ -24,7 +24,7 @@ const testTime = 25 * time.Second
 type integrationPage struct {
 	Name       string
 	Configured bool
-	Alarms     []monitor.Alarm
+	Alarms     []task
 	Status     *operationView
 	Servers    *operationView // of its system
 	Sync       *operationView // of its last synchronization
@@ -106,17 +106,10 @@ func (q *request) hasSecretWithPrefix(prefix string) bool {
 }
 
 // alarmsOf returns those of the active alarms that concern an integration.
-func (in integration) alarmsOf(active []monitor.Alarm) []monitor.Alarm {
-	seen := map[string]bool{} // after a failover, two nodes report the same alarm for a while
-	return slices.DeleteFunc(slices.Clone(active), func(a monitor.Alarm) bool {
-		name, _, _ := strings.Cut(a.Name, "@")
-		key := name + "\n" + strings.TrimPrefix(a.Reason, "on "+strings.TrimPrefix(a.Name, name+"@")+": ")
-		repeated := seen[key]
-		seen[key] = true
-		if kind, system, _ := strings.Cut(name, "/"); in.owns(system) && (kind == "credentials-rejected" || kind == "no-recent-success") {
-			return repeated
-		}
-		return repeated || !slices.ContainsFunc(in.alarms, func(prefix string) bool { return strings.HasPrefix(a.Name, prefix) })
+func (in integration) alarmsOf(active []health.Alarm) []health.Alarm {
+	return slices.DeleteFunc(health.Distinct(active), func(a health.Alarm) bool {
+		c := a.Condition()
+		return c.Page != in.path() && !in.owns(c.OutsideSystem()) && c.ID() != "job-failed/"+in.name
 	})
 }
 
@@ -231,7 +224,7 @@ func (q *request) showIntegration(page *integrationPage) error {
 		page.SSO = new(q.ssoStatus())
 	}
 	if p := q.c.watch.now(q.Context(), askTime); p != nil {
-		page.Alarms = page.in.alarmsOf(p.Status.Alarms)
+		page.Alarms = tasks(page.in.alarmsOf(p.Status.Alarms), p, q.texts)
 	}
 	if page.Configured && q.mayRun(page.in.status) {
 		var err error

@@ -11,8 +11,7 @@ type integration struct {
 	needs    []string // for one without switches: the menu lists it only if one of these settings differs from its default
 	builtIn  bool     // it also works unconfigured, so the menu always lists it
 	sections []section
-	alarms   []string // prefixes of its alarms' names
-	system   string   // its name in package outside: the page shows that system's servers and alarms
+	system   string // its name in package outside: the page shows that system's servers and alarms
 
 	status    string // operation whose output is shown and refreshed; it must be cheap and not audited
 	test      string // operation behind "Test connection"; it reads unsaved values through package draft
@@ -31,7 +30,7 @@ type section struct {
 
 var integrations = []integration{
 	{
-		name: "ldap", area: "ldap", switches: []string{"ldap.servers"}, alarms: []string{"directory"},
+		name: "ldap", area: "ldap", switches: []string{"ldap.servers"},
 		sections: []section{
 			{"connection", []string{"ldap.kind", "ldap.servers", "ldap.authorities", "ldap.bind_dn", "secret.ldap"}},
 			{"users", []string{"ldap.base", "ldap.extra_bases", "ldap.filter", "ldap.users_interval", "ldap.make_accounts"}},
@@ -43,7 +42,7 @@ var integrations = []integration{
 		forms: []string{"features/directory", "do/directory."},
 	},
 	{
-		name: "sso", area: "sso", switches: []string{"sso.oidc_issuer"}, alarms: []string{"sso-"},
+		name: "sso", area: "sso", switches: []string{"sso.oidc_issuer"},
 		sections: []section{
 			{"saml", []string{"sso.urls", "sso.user_attribute", "sso.idp_initiated", "sso.require_for_chat"}},
 			{"rolemapping", []string{"sso.role_attribute", "sso.administrator_groups", "sso.help_desk_groups", "sso.compliance_groups", "sso.auditor_groups", "sso.reader_groups"}},
@@ -57,7 +56,7 @@ var integrations = []integration{
 		forms: []string{"features/sso", "do/sso."},
 	},
 	{
-		name: "cucm", area: "cucm", switches: []string{"cucm.servers"}, alarms: []string{"sync-"},
+		name: "cucm", area: "cucm", switches: []string{"cucm.servers"},
 		sections: []section{
 			{"connection", []string{"cucm.servers", "cucm.certificate", "cucm.user", "secret.cucm"}},
 			{"synchronization", []string{"cucm.domain", "cucm.interval", "cucm.assignment", "cucm.write_assignment",
@@ -69,7 +68,7 @@ var integrations = []integration{
 		forms: []string{"features/sync", "do/sync."},
 	},
 	{
-		name: "sip", area: "sip", switches: []string{"sip.trunks", "sip.trunk_names", "sip.gateways"}, alarms: []string{"sip-"},
+		name: "sip", area: "sip", switches: []string{"sip.trunks", "sip.trunk_names", "sip.gateways"},
 		sections: []section{
 			{"trunks", []string{"sip.trunks", "sip.trunk_names", "sip.host_names", "sip.dial_rules"}},
 			{"gateways", []string{"sip.gateways", "sip.gateway_tls"}},
@@ -80,7 +79,7 @@ var integrations = []integration{
 		forms: []string{"features/sip", "do/sip."},
 	},
 	{
-		name: "callcontrol", area: "callcontrol", switches: []string{"callcontrol.enabled"}, alarms: []string{"callcontrol-"},
+		name: "callcontrol", area: "callcontrol", switches: []string{"callcontrol.enabled"},
 		sections: []section{
 			{"connection", []string{"callcontrol.enabled", "callcontrol.trunks", "callcontrol.dialog_events"}},
 			{"dialing", []string{"callcontrol.allowed_numbers", "callcontrol.blocked_numbers", "callcontrol.calls_per_hour"}},
@@ -91,7 +90,7 @@ var integrations = []integration{
 		forms: []string{"features/callcontrol", "do/callcontrol."},
 	},
 	{
-		name: "softphone", area: "softphone", switches: []string{"softphone.enabled"}, alarms: []string{"softphone-"},
+		name: "softphone", area: "softphone", switches: []string{"softphone.enabled"},
 		sections: []section{
 			{"connection", []string{"softphone.enabled", "softphone.trunks", "softphone.media_ports"}},
 			{"dialing", []string{"softphone.groups", "softphone.allowed_numbers", "softphone.group_numbers", "softphone.blocked_numbers", "softphone.max_calls_per_user", "softphone.max_calls"}},
@@ -103,7 +102,7 @@ var integrations = []integration{
 		forms: []string{"features/softphone", "do/softphone."},
 	},
 	{
-		name: "jabber", area: "jabber", switches: []string{"jabber.enabled"}, alarms: []string{"jabber-"},
+		name: "jabber", area: "jabber", switches: []string{"jabber.enabled"},
 		sections: []section{{"jabberlogin", []string{"jabber.enabled", "jabber.cucm_tokens", "jabber.default_profile", "jabber.min_versions", "jabber.local_history", "jabber.cut_and_paste"}}},
 		system:   "uds",
 		status:   "jabber.status",
@@ -111,7 +110,7 @@ var integrations = []integration{
 		forms:    []string{"features/jabber", "do/jabber."},
 	},
 	{
-		name: "pws", area: "pws", switches: []string{"pws.enabled"}, alarms: []string{"pws-"},
+		name: "pws", area: "pws", switches: []string{"pws.enabled"},
 		sections: []section{
 			{"pwsaccess", []string{"pws.enabled", "pws.request_rate"}},
 			{"callbacks", []string{"pws.callback_networks", "pws.callback_authorities"}},
@@ -121,7 +120,7 @@ var integrations = []integration{
 		forms:  []string{"features/pws", "do/pws."},
 	},
 	{
-		name: "calendars", area: "calendar", switches: []string{"calendar.kind"}, alarms: []string{"calendar"},
+		name: "calendars", area: "calendar", switches: []string{"calendar.kind"},
 		sections: []section{
 			{"connection", []string{"calendar.kind", "calendar.servers", "calendar.certificate", "calendar.user", "secret.calendar", "calendar.mailbox"}},
 			{"microsoft365", []string{"calendar.tenant", "calendar.login"}},
@@ -133,7 +132,7 @@ var integrations = []integration{
 		forms: []string{"features/calendar", "do/calendar."},
 	},
 	{
-		name: "federation", area: "federation", switches: []string{"federation.policy"}, alarms: []string{"federation", "server-limited"},
+		name: "federation", area: "federation", switches: []string{"federation.policy"},
 		sections: []section{
 			{"policy", []string{"federation.policy", "federation.partners", "federation.refused"}},
 			{"tls", []string{"federation.trust", "federation.authorities"}},
@@ -144,7 +143,7 @@ var integrations = []integration{
 		forms: []string{"features/federation", "do/federation."},
 	},
 	{
-		name: "sip-federation", area: "sipfederation", switches: []string{"sipfederation.domains", "sipfederation.intradomain"}, alarms: []string{"sipfederation-"},
+		name: "sip-federation", area: "sipfederation", switches: []string{"sipfederation.domains", "sipfederation.intradomain"},
 		sections: []section{
 			{"policy", []string{"sipfederation.domains", "sipfederation.intradomain"}},
 			{"routing", []string{"sipfederation.routes", "sipfederation.peer_networks"}},
@@ -165,7 +164,7 @@ var integrations = []integration{
 		forms: []string{"features/component", "do/component."},
 	},
 	{
-		name: "policy", area: "policy", switches: []string{"policy.servers"}, alarms: []string{"policy-"},
+		name: "policy", area: "policy", switches: []string{"policy.servers"},
 		system: "compliance-server",
 		sections: []section{
 			{"connection", []string{"policy.servers", "policy.timeout", "policy.on_failure"}},
@@ -176,7 +175,7 @@ var integrations = []integration{
 		forms: []string{"features/policy", "do/policy."},
 	},
 	{
-		name: "files", area: "files", builtIn: true, switches: []string{"files.storage", "files.check"}, alarms: []string{"files-bucket", "files-check", "files-space"},
+		name: "files", area: "files", builtIn: true, switches: []string{"files.storage", "files.check"},
 		system: "files-s3",
 		sections: []section{
 			{"uploads", []string{"files.enabled", "files.address", "files.max_size", "files.quota", "files.expiry"}},
@@ -188,7 +187,7 @@ var integrations = []integration{
 		forms: []string{"do/file."},
 	},
 	{
-		name: "file-copies", switches: []string{"files.copies"}, alarms: []string{"files-copies"},
+		name: "file-copies", switches: []string{"files.copies"},
 		system:   "files-sftp",
 		sections: []section{{"connection", []string{"files.copies", "files.copies_host_key", "secret.copies"}}},
 		test:     "file.test", savedOnly: true,
@@ -196,7 +195,7 @@ var integrations = []integration{
 		forms: []string{"do/file.key"},
 	},
 	{
-		name: "postgresql", area: "postgresql", switches: []string{"postgresql.servers"}, alarms: []string{"postgresql-"},
+		name: "postgresql", area: "postgresql", switches: []string{"postgresql.servers"},
 		system: "postgresql",
 		sections: []section{
 			{"connection", []string{"postgresql.servers", "postgresql.database", "postgresql.user", "secret.postgresql"}},
@@ -208,7 +207,7 @@ var integrations = []integration{
 		forms: []string{"features/postgresql", "do/postgresql."},
 	},
 	{
-		name: "journal", area: "journal", switches: []string{"journal.server"}, alarms: []string{"journal-"},
+		name: "journal", area: "journal", switches: []string{"journal.server"},
 		system: "journal",
 		sections: []section{
 			{"connection", []string{"journal.server", "journal.user", "journal.token_url", "journal.client_id", "secret.journal"}},
@@ -221,7 +220,7 @@ var integrations = []integration{
 		forms: []string{"features/journal", "do/journal."},
 	},
 	{
-		name: "siem", area: "siem", switches: []string{"siem.server"}, alarms: []string{"siem-"},
+		name: "siem", area: "siem", switches: []string{"siem.server"},
 		system:   "siem",
 		sections: []section{{"connection", []string{"siem.server", "siem.authorities"}}},
 		status:   "siem.status", test: "siem.test",
@@ -229,7 +228,7 @@ var integrations = []integration{
 		forms: []string{"features/siem", "do/siem."},
 	},
 	{
-		name: "acme", area: "acme", switches: []string{"acme.directory"}, alarms: []string{"acme-"},
+		name: "acme", area: "acme", switches: []string{"acme.directory"},
 		sections: []section{
 			{"connection", []string{"acme.directory", "acme.authorities", "acme.accept_terms", "acme.email", "acme.eab_key_id", "secret.acme"}},
 			{"acmecertificate", []string{"acme.names", "acme.key_type", "acme.listen"}},
@@ -239,7 +238,7 @@ var integrations = []integration{
 		forms: []string{"features/acme", "do/acme."},
 	},
 	{
-		name: "backups", switches: []string{"backup.destination"}, alarms: []string{"backup-"},
+		name: "backups", switches: []string{"backup.destination"},
 		system: "backup",
 		sections: []section{
 			{"connection", []string{"backup.destination", "secret.backup", "backup.files", "backup.deduplicate"}},
@@ -250,7 +249,7 @@ var integrations = []integration{
 		forms: []string{"do/backup.test", "do/backup.secret", "do/backup.forget-secret"},
 	},
 	{
-		name: "push", area: "push", needs: []string{"push.gateways", "push.web", "federation.policy", "components.domains"}, alarms: []string{"push-"},
+		name: "push", area: "push", needs: []string{"push.gateways", "push.web", "federation.policy", "components.domains"},
 		system: "push",
 		sections: []section{{"connection", []string{"push.gateways"}}, {"privacy", []string{"push.tell_sender", "push.tell_text", "push.tell_recipient"}}, {"rooms", []string{"push.rooms"}},
 			{"webpush", []string{"push.web", "push.web_hosts", "push.web_contact", "push.web_authorities"}}},
@@ -270,12 +269,12 @@ var integrations = []integration{
 		},
 	},
 	{
-		name: "missed-email", switches: []string{"chat.email"}, alarms: []string{"missed-email-", "job-failed/missed-email"},
+		name: "missed-email", switches: []string{"chat.email"},
 		system:   "missed-email",
 		sections: []section{{"email", []string{"chat.email", "chat.email_rate", "chat.address"}}},
 	},
 	{
-		name: "turn", area: "turn", switches: []string{"calls.servers", "turn.enabled"}, alarms: []string{"turn-"},
+		name: "turn", area: "turn", switches: []string{"calls.servers", "turn.enabled"},
 		sections: []section{
 			{"turnbuiltin", []string{"turn.enabled", "turn.port", "turn.tls_port", "turn.relay_ports", "turn.allowed_peers", "turn.denied_peers"}},
 			{"turnexternal", []string{"calls.servers", "secret.turn", "calls.credentials"}},
@@ -284,7 +283,7 @@ var integrations = []integration{
 		forms:  []string{"features/calls", "do/calls.", "features/turn", "do/turn."},
 	},
 	{
-		name: "alarms", area: "notify", switches: []string{"notify.webhook", "notify.mail_server", "notify.syslog", "notify.snmp"}, alarms: []string{"notify-"},
+		name: "alarms", area: "notify", switches: []string{"notify.webhook", "notify.mail_server", "notify.syslog", "notify.snmp"},
 		system: "alarm",
 		sections: []section{
 			{"alarms", []string{"notify.severity", "notify.after", "notify.maintenance_time"}},
@@ -299,7 +298,7 @@ var integrations = []integration{
 		forms: []string{"features/alarm", "do/alarm."},
 	},
 	{
-		name: "outbound", area: "outbound", alarms: []string{"credentials-rejected/", "no-recent-success/"},
+		name: "outbound", area: "outbound",
 		sections: []section{{"proxy", []string{"outbound.proxy", "outbound.proxy_bypass", "outbound.proxy_user", "secret.proxy"}}},
 		status:   systemStatus,
 		tasks:    []string{"integration.resume"},

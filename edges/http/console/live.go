@@ -55,8 +55,9 @@ func (p *picture) mark(index uint64) uint64 {
 		fmt.Fprint(h, n.Withdrawn)
 	}
 	for _, a := range p.Status.Alarms {
-		fmt.Fprint(h, a.Name, a.Severity, a.Reason)
+		fmt.Fprint(h, a.Name, a.Severity, a.Reason, a.On, a.LastHeard)
 	}
+	fmt.Fprint(h, p.Status.Silent)
 	for _, n := range p.Status.Nodes {
 		fmt.Fprint(h, n.Name, n.Up, n.Reachable, n.State, n.Reason)
 	}

@@ -165,7 +165,7 @@ func showNode(q *request) error {
 		if t.Kind == "node-down" && t.Subject == name {
 			continue // the page says so itself
 		}
-		if t.names(name) || t.On == name || t.On == "" && t.Subject == "" && name == q.c.o.Node {
+		if t.alarm.Affects(name) {
 			page.Tasks = append(page.Tasks, t)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/admin/activityapi"
 	"muster/internal/operation"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 type overviewPage struct {
@@ -140,7 +140,7 @@ type connection struct{ name, integration string }
 
 var connections = []connection{{"directory", "ldap"}, {"callmanager", "cucm"}, {"phones", "sip"}, {"calendar", "calendars"}, {"federation", "federation"}}
 
-func (q *request) connection(c connection, alarms []monitor.Alarm) system {
+func (q *request) connection(c connection, alarms []health.Alarm) system {
 	in := integrations[slices.IndexFunc(integrations, func(in integration) bool { return in.name == c.integration })]
 	line := system{Name: c.name, Icon: "off", Text: q.texts.say("system.none"), URL: Root + in.path()}
 	switch {

@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"strings"
 	"testing"
@@ -8,6 +9,7 @@ import (
 
 	"muster/edges/http/adminapi"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // cluster of two nodes that is well, and changes to it.
@@ -36,8 +38,10 @@ func TestJudge(t *testing.T) {
 		{"a node is down, and its users have no service", func(p *picture) { down(p); p.Places = map[uint32]place{0: {Guest: 10}, 1: {Own: 10}, 2: {Away: 10}} }, serious, "some", 10},
 		{"nobody serves anybody", func(p *picture) { down(p); p.Places = map[uint32]place{0: {Guest: 20}} }, serious, "nobody", 20},
 		{"this node is partitioned from the cluster", func(p *picture) { p.HA.Unheard = "no contact" }, serious, "cut", 0},
-		{"something critical", func(p *picture) { p.Status.Alarms = []monitor.Alarm{{Severity: monitor.Critical}} }, warning, "but", 0},
-		{"something small", func(p *picture) { p.Status.Alarms = []monitor.Alarm{{Severity: monitor.Warning}} }, well, "well", 0},
+		{"something critical", func(p *picture) { p.Status.Alarms = []health.Alarm{{Severity: health.Critical}} }, warning, "but", 0},
+		{"something small", func(p *picture) { p.Status.Alarms = []health.Alarm{{Severity: health.Warning}} }, well, "well", 0},
+		{"something critical without users", func(p *picture) { p.Status.Users, p.Status.Alarms = 0, []health.Alarm{{Severity: health.Critical}} }, warning, "but", 0},
+		{"a silent node", func(p *picture) { p.Status.Silent = []health.Silence{{Node: "b"}} }, warning, "degraded", 0},
 		{"a broken link", func(p *picture) {
 			p.Status.Faults = []monitor.Fault{{Kind: monitor.FaultLink, Nodes: []string{"a", "b"}}}
 		}, warning, "degraded", 0},
@@ -65,13 +69,13 @@ func TestJudge(t *testing.T) {
 
 // TestTasks: what a node that is down brings with it stands below it.
 func TestTasks(t *testing.T) {
-	all := tasks([]monitor.Alarm{
-		{Name: "installation-incomplete", Severity: monitor.Warning, Nodes: []string{"b"}},
-		{Name: "disk-space@a", Severity: monitor.Warning},
-		{Name: "node-down/b", Severity: monitor.Critical},
-		{Name: "something-new", Severity: monitor.Warning},
+	all := tasks([]health.Alarm{
+		{Name: "installation-incomplete", Severity: health.Warning, Nodes: []string{"b"}},
+		{Name: "disk-space@a", Severity: health.Warning, On: []string{"a"}},
+		{Name: "node-down/b", Severity: health.Critical},
+		{Name: "something-new", Severity: health.Warning},
 	}, seen(), languages()["en"])
-	if len(all) != 3 || all[0].Subject != "b" || len(all[0].Follows) != 1 || all[1].On != "a" || all[2].Kind != "" {
+	if len(all) != 3 || all[0].Subject != "b" || len(all[0].Follows) != 1 || all[1].On[0] != "a" || all[2].Title != "something-new" {
 		t.Errorf("%+v", all)
 	}
 }
@@ -83,7 +87,7 @@ func TestFaultsAreCauses(t *testing.T) {
 		want         string
 	}{
 		{"link", "node-down/b majority-at-risk services-waiting link-down/a+b", true, "link-down/a+b nodes: node-down/b majority-at-risk services-waiting"},
-		{"link elsewhere", "node-down/b services-waiting link-down/b+c", true, "services-waiting nodes:; link-down/b+c nodes: node-down/b"},
+		{"link elsewhere", "node-down/b services-waiting link-down/b+c", true, "services-waiting nodes/a:; link-down/b+c nodes: node-down/b"},
 		{"behind", "node-down/b services-waiting@b node-behind/b", true, "node-behind/b nodes/b: node-down/b services-waiting@b"},
 		{"disk", "critical-service-down/b node-failed-over/b disk-slow/b", true, "disk-slow/b nodes/b: critical-service-down/b node-failed-over/b"},
 		{"lost quorum is no detail", "majority-lost node-down/b", false, "majority-lost nodes:; node-down/b nodes/b:"},
@@ -91,9 +95,10 @@ func TestFaultsAreCauses(t *testing.T) {
 	} {
 		p := seen(func(p *picture) { p.Status.Node, p.Nodes[1].Up = "a", false })
 		p.Status.Nodes = []adminapi.ReplicationNode{{Name: "b", Reachable: tc.running}}
-		var alarms []monitor.Alarm
+		var alarms []health.Alarm
 		for name := range strings.FieldsSeq(tc.alarms) {
-			alarms = append(alarms, monitor.Alarm{Name: name})
+			_, node, _ := strings.Cut(name, "@")
+			alarms = append(alarms, health.Alarm{Name: name, On: []string{cmp.Or(node, "a")}})
 		}
 		var got []string
 		for _, root := range tasks(alarms, p, languages()["en"]) {
@@ -123,18 +128,18 @@ func TestChart(t *testing.T) {
 
 func TestDay(t *testing.T) {
 	now := time.Date(2026, 1, 1, 12, 10, 0, 0, time.UTC)
-	past := func(name string, severity monitor.Severity, ago time.Duration) incident {
-		return incident{monitor.Alarm{Name: name, Severity: severity, Since: now.Add(-ago)}, now.Add(40*time.Second - ago)}
+	past := func(name string, severity health.Status, ago time.Duration) incident {
+		return incident{health.Alarm{Name: name, Severity: severity, Since: now.Add(-ago)}, now.Add(40*time.Second - ago)}
 	}
 	incidents := []incident{
-		past("node-down/n2", monitor.Critical, time.Hour),
-		past("certificate", monitor.Warning, 5*time.Minute),
-		past(monitor.AlarmQuorumLost, monitor.Critical, 30*time.Hour),
+		past("node-down/n2", health.Critical, time.Hour),
+		past("certificate", health.Warning, 5*time.Minute),
+		past(monitor.AlarmQuorumLost.Name, health.Critical, 30*time.Hour),
 	}
 
 	for want, all := range map[string][]incident{
 		"unseen ok warn ok ok false": incidents,
-		"unseen ok warn bad ok true": append(incidents, past(monitor.AlarmQuorumLost, monitor.Critical, 20*time.Minute)),
+		"unseen ok warn bad ok true": append(incidents, past(monitor.AlarmQuorumLost.Name, health.Critical, 20*time.Minute)),
 	} {
 		columns, broken := day(all, now.Add(-90*time.Minute), now)
 		var got string

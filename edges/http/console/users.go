@@ -24,6 +24,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/monitor/health"
 )
 
 // Limits of the list of users.
@@ -242,7 +243,7 @@ func (q *request) setting(name string) (n int) {
 // operation returns an operation that has a generated page.
 func (q *request) operation(name string) (operation.Operation, error) {
 	o, err := q.c.o.Executor.Lookup(name)
-	if err != nil || o.Custom {
+	if err != nil || o.Custom && !health.IsAction(name) {
 		return o, fault.New(fault.NotFound, "console.operation", name, q.texts.say("error.page"))
 	}
 	return o, nil

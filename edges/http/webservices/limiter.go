@@ -7,15 +7,16 @@ import (
 	"muster/fsm/config"
 	"muster/internal/model/pwsapi"
 	"muster/internal/phrase"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var setRate = config.Int("pws.request_rate", 1000, 1, 100_000, config.Cluster,
 	"Rate limit of the Presence Web Service, in requests per second and node. It applies to each application, including the application's user sessions, and to each user who logs in directly.")
 
-var alarmRate = monitor.DeclareAlarm("pws-rate-limited", monitor.Warning,
-	"A Presence Web Service application exceeded `pws.request_rate` within the last five minutes, and its requests were rejected with code 212.",
-	"Have the application subscribe instead of polling, or raise `pws.request_rate`.")
+var alarmRate = health.DeclareAlarm(health.Condition{Name: "pws-rate-limited", Scope: health.Node, Severity: health.Warning,
+	Title: "An application is rate-limited", Page: "integrations/pws",
+	Effect: "A Presence Web Service application exceeded `pws.request_rate` within the last five minutes, and its requests were rejected with code 212.",
+	Remedy: "Have the application subscribe instead of polling, or raise `pws.request_rate`."})
 
 var textRate = phrase.New("alarm.pws-rate-limited", "%s exceeded pws.request_rate and its requests were rejected; have it subscribe instead of polling, or raise the setting")
 
@@ -48,11 +49,11 @@ func (s *service) admit(key string) (caller, error) {
 	return c, nil
 }
 
-// Alarms implements monitor.Reporter.
-func (s *service) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (s *service) Alarms() []health.Alarm {
 	hit := s.limited.Load()
 	if hit == nil || time.Since(hit.at) > rateAlarmTime {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmRate, Severity: monitor.Warning, Reason: textRate.Text(hit.who)}}
+	return []health.Alarm{alarmRate.Alarm(textRate.Text(hit.who))}
 }

@@ -28,7 +28,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/sip/csta"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
@@ -45,12 +45,14 @@ var (
 )
 
 var (
-	alarmCallTrunk = monitor.DeclareAlarm("callcontrol-trunk/HOST", monitor.Warning,
-		"The SIP trunk did not respond to the last call placed by remote call control, or rejected the call with 503. Calls use the next trunk, if there is one.",
-		"Check `callcontrol.trunks` and the PBX's SIP trunk to this node, then run `muster test callcontrol`.")
-	alarmCallEvents = monitor.DeclareAlarm("callcontrol-dialog-events", monitor.Warning,
-		"The PBX rejects subscriptions to dialog events. CSTA clients see only calls that pass through this cluster.",
-		"Allow the `dialog` event package on the PBX's SIP trunk, or turn `callcontrol.dialog_events` off.")
+	alarmCallTrunk = health.DeclareAlarm(health.Condition{Name: "callcontrol-trunk/HOST", Scope: health.Node, Severity: health.Warning,
+		Title: "Call control trunk %s is unavailable", Page: "integrations/callcontrol", Action: "callcontrol.test",
+		Effect: "The SIP trunk did not respond to the last call placed by remote call control, or rejected the call with 503. Calls use the next trunk, if there is one.",
+		Remedy: "Check `callcontrol.trunks` and the PBX's SIP trunk to this node, then test call control."})
+	alarmCallEvents = health.DeclareAlarm(health.Condition{Name: "callcontrol-dialog-events", Scope: health.Node, Severity: health.Warning,
+		Title: "The PBX rejects dialog event subscriptions", Page: "integrations/callcontrol",
+		Effect: "The PBX rejects subscriptions to dialog events. CSTA clients see only calls that pass through this cluster.",
+		Remedy: "Allow the `dialog` event package on the PBX's SIP trunk, or turn `callcontrol.dialog_events` off."})
 
 	textCallTrunk  = phrase.New("alarm.callcontrol-trunk", "SIP trunk %s does not accept calls placed by remote call control; diagnose with muster test callcontrol")
 	textCallEvents = phrase.New("alarm.callcontrol-dialog-events", "the PBX rejects dialog event subscriptions with %d, so CSTA clients miss calls that were dialed on the phone; allow them or turn callcontrol.dialog_events off")
@@ -270,17 +272,17 @@ func (b *Backend) Problems() (all []string) {
 }
 
 // Alarms returns the active alarms of call control on this node.
-func (b *Backend) Alarms() (all []monitor.Alarm) {
+func (b *Backend) Alarms() (all []health.Alarm) {
 	if b.sw == nil || !b.sw.CallControlEnabled() {
 		return nil
 	}
 	for _, trunk := range b.trunks.Failed(trunkSetting(b.Live)) {
-		all = append(all, monitor.Alarm{Name: alarmCallTrunk + trunk, Severity: monitor.Warning, Reason: textCallTrunk.Text(trunk)})
+		all = append(all, alarmCallTrunk.Of(trunk).Alarm(textCallTrunk.Text(trunk)))
 	}
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	if b.eventsRefused != 0 && time.Since(b.refusedAt) < callAlarmTime && b.Live.Bool(setDialogEvents) {
-		all = append(all, monitor.Alarm{Name: alarmCallEvents, Severity: monitor.Warning, Reason: textCallEvents.Text(b.eventsRefused)})
+		all = append(all, alarmCallEvents.Alarm(textCallEvents.Text(b.eventsRefused)))
 	}
 	return all
 }

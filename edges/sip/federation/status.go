@@ -19,19 +19,22 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/internal/sip/sipdomain"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
-	alarmFederationPeer = monitor.DeclareAlarm("sipfederation-peer/DOMAIN", monitor.Warning,
-		"This node has been unable to connect to a SIP federated domain for a minute. Its contacts appear offline and messages to them are queued.",
-		"Run `muster test sipfederation DOMAIN`, and check the route and the TLS certificates of this node and the remote server.")
-	alarmFederationListener = monitor.DeclareAlarm("sipfederation-listener", monitor.Warning,
-		"SIP federation is configured for a remote domain, but this node has no listening port for it. SIP requests from that domain cannot reach the node.",
-		"Set `sip_federation.listen`, or `sip_federation.tcp_listen` for a TCP route, in `musterd.yaml`.")
-	alarmFederationLimit = monitor.DeclareAlarm("sipfederation-limit", monitor.Warning,
-		"This node has reached its limit of federated SIP subscriptions and starts no further ones.",
-		"Raise `sipfederation.max_subscriptions`, or add a node.")
+	alarmFederationPeer = health.DeclareAlarm(health.Condition{Name: "sipfederation-peer/DOMAIN", Scope: health.Node, Severity: health.Warning,
+		Title: "SIP federated domain %s is unreachable", Page: "integrations/sip-federation", Action: "sipfederation.test domain=DOMAIN",
+		Effect: "This node has been unable to connect to a SIP federated domain for a minute. Its contacts appear offline and messages to them are queued.",
+		Remedy: "Test the domain, and check the route and the TLS certificates of this node and the remote server."})
+	alarmFederationListener = health.DeclareAlarm(health.Condition{Name: "sipfederation-listener", Scope: health.Node, Severity: health.Warning,
+		Title: "No listener for SIP federation", Page: "integrations/sip-federation",
+		Effect: "SIP federation is configured for a remote domain, but this node has no listening port for it. SIP requests from that domain cannot reach the node.",
+		Remedy: "Set `sip_federation.listen`, or `sip_federation.tcp_listen` for a TCP route, in `musterd.yaml`."})
+	alarmFederationLimit = health.DeclareAlarm(health.Condition{Name: "sipfederation-limit", Scope: health.Node, Severity: health.Warning,
+		Title: "Federated SIP subscription limit reached", Page: "integrations/sip-federation",
+		Effect: "This node has reached its limit of federated SIP subscriptions and starts no further ones.",
+		Remedy: "Raise `sipfederation.max_subscriptions`, or add a node."})
 
 	textFederationPeer     = phrase.New("alarm.sipfederation-peer", "SIP federated domain %s is unreachable; its contacts appear offline and messages are queued: %s")
 	textFederationListener = phrase.New("alarm.sipfederation-listener", "this node has no listener for requests from %s; set sip_federation.%s in musterd.yaml")
@@ -53,19 +56,19 @@ func (s *federation) missingListener(d *sipdomain.Domain) string {
 	return key
 }
 
-// Alarms implements monitor.Reporter.
-func (s *federation) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (s *federation) Alarms() (all []health.Alarm) {
 	s.ifActive(func(r *fedRun) {
 		r.mu.Lock()
 		peers, dialogs := maps.Clone(r.peers), r.dialogs
 		r.mu.Unlock()
-		add := func(name, reason string) {
-			all = append(all, monitor.Alarm{Name: name, Severity: monitor.Warning, Reason: reason})
+		add := func(c health.Condition, reason string) {
+			all = append(all, c.Alarm(reason))
 		}
 		listens := true
 		for _, name := range slices.Sorted(maps.Keys(peers)) {
 			if since, err := peers[name].failure(); err != nil && time.Since(since) > unreachableTime {
-				add(alarmFederationPeer+name, textFederationPeer.Text(name, fault.Public(err)))
+				add(alarmFederationPeer.Of(name), textFederationPeer.Text(name, fault.Public(err)))
 				peers[name].seen() // so that the alarm ends even if nothing is sent
 			}
 			if key := s.missingListener(peers[name].domain()); key != "" && listens {

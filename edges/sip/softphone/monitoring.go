@@ -16,19 +16,22 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/internal/sip/media"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
-	alarmTrunk = monitor.DeclareAlarm("softphone-trunk/HOST", monitor.Warning,
-		"The SIP trunk did not respond to the last softphone call, or rejected it with 503. Calls use the next trunk, if there is one.",
-		"Check `softphone.trunks` and the PBX's SIP trunk to this node, then run `muster test softphone`.")
-	alarmMedia = monitor.DeclareAlarm("softphone-media", monitor.Warning,
-		"The node could not open the UDP ports for its last softphone call, so the call failed.",
-		"Widen `softphone.media_ports` or correct `softphone.media_address`, then run `muster test softphone`.")
-	alarmVoicemail = monitor.DeclareAlarm("softphone-voicemail", monitor.Warning,
-		"The node has no `message-summary` subscription, and they have failed for five minutes: the PBX does not respond, or refuses what it accepted before. Voice message counts can be out of date.",
-		"Check the PBX and its SIP trunk to this node, then run `muster test softphone`.")
+	alarmTrunk = health.DeclareAlarm(health.Condition{Name: "softphone-trunk/HOST", Scope: health.Node, Severity: health.Warning,
+		Title: "Softphone trunk %s is unavailable", Page: "integrations/softphone", Action: "softphone.test",
+		Effect: "The SIP trunk did not respond to the last softphone call, or rejected it with 503. Calls use the next trunk, if there is one.",
+		Remedy: "Check `softphone.trunks` and the PBX's SIP trunk to this node, then test the softphone."})
+	alarmMedia = health.DeclareAlarm(health.Condition{Name: "softphone-media", Scope: health.Node, Severity: health.Warning,
+		Title: "Softphone media ports cannot be opened", Page: "integrations/softphone", Action: "softphone.test",
+		Effect: "The node could not open the UDP ports for its last softphone call, so the call failed.",
+		Remedy: "Widen `softphone.media_ports` or correct `softphone.media_address`, then test the softphone."})
+	alarmVoicemail = health.DeclareAlarm(health.Condition{Name: "softphone-voicemail", Scope: health.Node, Severity: health.Warning,
+		Title: "Voice message counts are not updated", Page: "integrations/softphone", Action: "softphone.test",
+		Effect: "The node has no `message-summary` subscription, and they have failed for five minutes: the PBX does not respond, or refuses what it accepted before. Voice message counts can be out of date.",
+		Remedy: "Check the PBX and its SIP trunk to this node, then test the softphone."})
 
 	textVoicemail = phrase.New("alarm.softphone-voicemail", "voice message counts can be out of date: %s; diagnose with muster test softphone")
 	textTrunk     = phrase.New("alarm.softphone-trunk", "SIP trunk %s does not accept softphone calls; diagnose with muster test softphone")
@@ -47,19 +50,19 @@ type failure struct {
 }
 
 // Alarms returns the gateway's active alarms.
-func (g *Gateway) Alarms() (all []monitor.Alarm) {
+func (g *Gateway) Alarms() (all []health.Alarm) {
 	if !g.enabled() {
 		return nil
 	}
 	for _, trunk := range g.trunks.Failed(trunkSetting(g.Live)) {
-		all = append(all, monitor.Alarm{Name: alarmTrunk + trunk, Severity: monitor.Warning, Reason: textTrunk.Text(trunk)})
+		all = append(all, alarmTrunk.Of(trunk).Alarm(textTrunk.Text(trunk)))
 	}
 	if f := g.mediaFailure.Load(); f != nil && time.Since(f.at) < failureMemory {
-		all = append(all, monitor.Alarm{Name: alarmMedia, Severity: monitor.Warning, Reason: textMedia.Text(f.text)})
+		all = append(all, alarmMedia.Alarm(textMedia.Text(f.text)))
 	}
 	if subscriptions := g.mailboxes.Load(); subscriptions != nil {
 		if failure := subscriptions.lasting(); failure != "" {
-			all = append(all, monitor.Alarm{Name: alarmVoicemail, Severity: monitor.Warning, Reason: textVoicemail.Text(failure)})
+			all = append(all, alarmVoicemail.Alarm(textVoicemail.Text(failure)))
 		}
 	}
 	return all

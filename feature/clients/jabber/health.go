@@ -13,16 +13,16 @@ import (
 )
 
 var (
-	ruleLines = health.Declare(health.Rule{Name: "jabber-lines", Group: health.Users, Severity: health.Warning, Page: "do/jabber.check",
-		Passed: "All users with a service profile have a CTI-enabled primary line", Failed: "Users lack a CTI-enabled primary line",
-		Problem: "Users who cannot control a desk phone from Jabber: %d.",
-		Fix:     "Add a CTI server to the service profile. In CUCM, set the user's primary extension and allow CTI control of it. For a local user, set the line with muster phone line."})
-	ruleDiscovery = health.Declare(health.Rule{Name: "jabber-dns", Group: health.Network, Severity: health.Warning,
+	ruleLines = health.Declare(health.Condition{Name: "jabber-lines", Group: health.Users, Severity: health.Warning, Page: "do/jabber.check",
+		Passed: "All users with a service profile have a CTI-enabled primary line", Title: "Users lack a CTI-enabled primary line",
+		Effect: "Users who cannot control a desk phone from Jabber: %d.",
+		Remedy: "Add a CTI server to the service profile. In CUCM, set the user's primary extension and allow CTI control of it. For a local user, set the line with muster phone line."})
+	ruleDiscovery = health.Declare(health.Condition{Name: "jabber-dns", Group: health.Network, Severity: health.Warning,
 		Passed: "Jabber's discovery record _cisco-uds for %s exists: %s. CUCM's service profile must name this cluster's nodes, " +
 			"and CUCM's OAuth logins need jabber.cucm_tokens. Neither is checked here",
-		Failed:  "No usable _cisco-uds DNS record found for %s",
-		Problem: "Jabber 12.9 and later ignore _cuplogin, so their users must enter the server's host name.",
-		Fix: "Point _cisco-uds to CUCM, not to Muster, and name this cluster's nodes in CUCM's service profile. " +
+		Title:  "No usable _cisco-uds DNS record found for %s",
+		Effect: "Jabber 12.9 and later ignore _cuplogin, so their users must enter the server's host name.",
+		Remedy: "Point _cisco-uds to CUCM, not to Muster, and name this cluster's nodes in CUCM's service profile. " +
 			"Sites that use CUCM's OAuth logins also need jabber.cucm_tokens."})
 )
 

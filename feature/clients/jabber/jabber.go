@@ -20,16 +20,17 @@ import (
 	"muster/fsm/user"
 	"muster/internal/phrase"
 	"muster/internal/rpc"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 )
 
 var setDefaultProfile = config.String("jabber.default_profile", "", nil, config.Cluster,
 	"Name of the Muster service profile for Cisco Jabber users who have no profile assigned in Muster or CUCM. Empty: such users get no UC services.")
 
-var alarmProfileMissing = monitor.DeclareAlarm("jabber-profile-missing", monitor.Warning,
-	"`jabber.default_profile` names a service profile that does not exist, so users without another profile get no UC services.",
-	"Create the profile with `muster profile create`, or correct the setting.")
+var alarmProfileMissing = health.DeclareAlarm(health.Condition{Name: "jabber-profile-missing", Scope: health.Cluster, Severity: health.Warning,
+	Title: "Default service profile is missing", Page: "integrations/jabber", Action: "profile.create",
+	Effect: "`jabber.default_profile` names a service profile that does not exist, so users without another profile get no UC services.",
+	Remedy: "Create the profile, or correct the setting."})
 
 var textProfileMissing = phrase.New("alarm.jabber-profile-missing",
 	"the default service profile %s does not exist, so users without another profile get no UC services; create it or correct jabber.default_profile")
@@ -79,11 +80,11 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	return nil
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	r, all := f.router.State(), f.tokenAlarms()
 	if name := setDefaultProfile.Get(r, 0); name != "" && state.GetProfile(r, name) == nil {
-		all = append(all, monitor.Alarm{Name: alarmProfileMissing, Severity: monitor.Warning, Reason: textProfileMissing.Text(name)})
+		all = append(all, alarmProfileMissing.Alarm(textProfileMissing.Text(name)))
 	}
 	return all
 }

@@ -18,15 +18,16 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/cucm"
 	"muster/internal/phrase"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var setTokens = config.Bool("jabber.cucm_tokens", false, config.Cluster,
 	"Accept CUCM's OAuth access tokens in the Jabber login and in SASL OAUTHBEARER. The UDS of the user's CUCM cluster verifies them. Requires jabber.enabled and user synchronization from CUCM.")
 
-var alarmUnconfined = monitor.DeclareAlarm("jabber-token-unconfined", monitor.Warning,
-	"In the last hour, CUCM's UDS let an access token read two users' records. Such a token does not prove who logs in, so the login was refused.",
-	"If only some users are affected, check their administrative roles in CUCM. If all are, turn `jabber.cucm_tokens` off and use password logins.")
+var alarmUnconfined = health.DeclareAlarm(health.Condition{Name: "jabber-token-unconfined", Scope: health.Node, Severity: health.Warning,
+	Title: "CUCM access token does not identify its user", Page: "integrations/jabber", System: "uds",
+	Effect: "In the last hour, CUCM's UDS let an access token read two users' records. Such a token does not prove who logs in, so the login was refused.",
+	Remedy: "If only some users are affected, check their administrative roles in CUCM. If all are, turn `jabber.cucm_tokens` off and use password logins."})
 
 var textUnconfined = phrase.New("alarm.jabber-token-unconfined",
 	"a Jabber login as %s was refused because CUCM's UDS let its access token read another user's record; check the user's roles in CUCM, or turn jabber.cucm_tokens off if all users are affected")
@@ -202,10 +203,10 @@ func (f *Feature) askCUCM(ctx context.Context, u jid.JID, owner cucm.Person, tok
 	return err
 }
 
-func (f *Feature) tokenAlarms() []monitor.Alarm {
+func (f *Feature) tokenAlarms() []health.Alarm {
 	last := f.unconfined.Load()
 	if last == nil || time.Since(last.At) > alarmDuration || !f.AcceptsCUCMTokens() {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmUnconfined, Severity: monitor.Warning, Reason: textUnconfined.Text(last.User)}}
+	return []health.Alarm{alarmUnconfined.Alarm(textUnconfined.Text(last.User))}
 }

@@ -216,7 +216,7 @@ func testDays(t *testing.T, r *mailRig) {
 	if m := r.sends("a c", "b"); !strings.Contains(m[0].Get("Received"), "esmtpsa") {
 		t.Errorf("not encrypted and authenticated: %s", m[0].Get("Received"))
 	}
-	if !r.alarmed(alarmLag) {
+	if !r.alarmed(alarmLag.Name) {
 		t.Error("no alarm for a day of long ago")
 	}
 	r.set("journal.server", "smtps://"+r.tlsAddress)
@@ -289,7 +289,7 @@ func testRefusal(t *testing.T, r *mailRig) {
 	undo := r.rule("refuse", "carol")
 	r.sends("b")
 	j := compliance.JournalOf(r.messages)
-	if len(j.Refused) != 1 || !strings.Contains(j.Refused[0].Reason, "refused by policy") || j.Limit() != firstFrom(r.messages, 0).Number || !r.alarmed(alarmRefused) {
+	if len(j.Refused) != 1 || !strings.Contains(j.Refused[0].Reason, "refused by policy") || j.Limit() != firstFrom(r.messages, 0).Number || !r.alarmed(alarmRefused.Name) {
 		t.Errorf("%+v, alarms %v", j, r.Alarms())
 	}
 	undo()
@@ -371,7 +371,7 @@ func testMisconfiguration(t *testing.T, r *mailRig) {
 		t.Errorf("after a wrong password: %s", r.system.Status().State)
 	}
 	r.lastRound.FailingSince = time.Now().Add(-failedAfter)
-	if !r.alarmed(alarmFailed) {
+	if !r.alarmed(alarmFailed.Name) {
 		t.Errorf("alarms %v", r.Alarms())
 	}
 	r.vault = fixedVault("muster")

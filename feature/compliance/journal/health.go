@@ -5,7 +5,7 @@ import (
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "journal", Title: "Journaling", Severity: health.Critical, Role: operation.HelpDesk,
+var connectionCheck = health.Declare(health.Condition{Name: "journal", Title: "Journaling", Severity: health.Critical,
 	Effect: "The archiving service gets no conversations, and their records do not expire."})
 
 // Checks implements health.Checker.
@@ -13,5 +13,5 @@ func (f *Feature) Checks() []health.Check {
 	if !f.configured() {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{})}
+	return []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.test, operation.None{})}
 }

@@ -22,7 +22,7 @@ import (
 	"muster/internal/outside"
 	"muster/internal/process/metric"
 	"muster/internal/process/pause"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -52,7 +52,7 @@ type Feature struct {
 }
 
 var (
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 )

@@ -7,19 +7,22 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm/config"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
-	alarmFailed = monitor.DeclareAlarm("journal-failed", monitor.Warning,
-		"Journal emails cannot be sent to the email archiving service. The compliance records stay on the nodes and are sent later.",
-		"Diagnose with `muster test journal`.")
-	alarmLag = monitor.DeclareAlarm("journal-lag", monitor.Warning,
-		"A day's conversations have still not been sent to the email archiving service, although the day ended more than `journal.max_lag` ago. Unsent compliance records do not expire, so the nodes' disks can fill up.",
-		"Follow the progress with `muster status journal`, and raise `journal.connections` if sending is too slow. The alarm is expected while the initial backlog is sent.")
-	alarmRefused = monitor.DeclareAlarm("journal-refused", monitor.Warning,
-		"The email archiving service rejected a conversation's journal email, or an attachment is unreadable. Until the conversation is sent or skipped, its compliance records and all later ones do not expire.",
-		"See the reasons with `muster status journal`. Fix the cause and run `muster journal send`, or skip the rejected conversations permanently with `muster journal skip`.")
+	alarmFailed = health.DeclareAlarm(health.Condition{Name: "journal-failed", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Journal emails cannot be sent", Page: "integrations/journal", System: "journal", Action: "journal.test",
+		Effect: "Journal emails cannot be sent to the email archiving service. The compliance records stay on the nodes and are sent later.",
+		Remedy: "Test the connection to the archiving service, and fix the step that fails."})
+	alarmLag = health.DeclareAlarm(health.Condition{Name: "journal-lag", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Journal emails are delayed", Page: "integrations/journal", System: "journal", Action: "journal.status",
+		Effect: "A day's conversations have still not been sent to the email archiving service, although the day ended more than `journal.max_lag` ago. Unsent compliance records do not expire, so the nodes' disks can fill up.",
+		Remedy: "Follow the progress, and raise `journal.connections` if sending is too slow. The alarm is expected while the initial backlog is sent."})
+	alarmRefused = health.DeclareAlarm(health.Condition{Name: "journal-refused", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Conversations could not be emailed to the archiving service", Page: "integrations/journal", System: "journal", Action: "journal.status",
+		Effect: "The email archiving service rejected a conversation's journal email, or an attachment is unreadable. Until the conversation is sent or skipped, its compliance records and all later ones do not expire.",
+		Remedy: "Read the reasons in the status. Fix the cause and run `muster journal send`, or skip the rejected conversations permanently with `muster journal skip`."})
 )
 
 const (
@@ -48,21 +51,21 @@ func (f *Feature) lag(j compliance.Journal) time.Duration {
 	return 0
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	job := f.job()
 	if !job.Running || !f.configured() {
 		return nil
 	}
 	if err := job.Failure(); err != nil && (time.Since(job.FailingSince) >= failedAfter || errors.Is(err, errNoRecipient) || errors.Is(err, errFull)) {
-		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: job.FailingSince, Reason: reasonFailed.Text(oneLine(err))})
+		all = append(all, alarmFailed.AlarmSince(job.FailingSince, reasonFailed.Text(oneLine(err))))
 	}
 	j := compliance.JournalOf(f.messages)
 	if limit := f.live.Duration(setMaxLag); f.lag(j) > limit {
-		all = append(all, monitor.Alarm{Name: alarmLag, Severity: monitor.Warning, Reason: reasonLag.Text(config.Display(setMaxLag.Name(), limit.String()))})
+		all = append(all, alarmLag.Alarm(reasonLag.Text(config.Display(setMaxLag.Name(), limit.String()))))
 	}
 	if len(j.Refused) > 0 {
-		all = append(all, monitor.Alarm{Name: alarmRefused, Severity: monitor.Warning, Reason: reasonRefused.Text(len(j.Refused))})
+		all = append(all, alarmRefused.Alarm(reasonRefused.Text(len(j.Refused))))
 	}
 	return all
 }

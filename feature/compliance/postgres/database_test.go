@@ -650,7 +650,7 @@ func testBlocking(t *testing.T, r *rig) {
 	r.wantSQL(`SELECT key FROM muster.pending WHERE key NOT LIKE 'hung%'`, "recovered")
 
 	r.set("postgresql.servers", "")
-	if got := r.Alarms(); len(got) != 1 || got[0].Name != alarmFailed {
+	if got := r.Alarms(); len(got) != 1 || got[0].Name != alarmFailed.Name {
 		t.Errorf("blocking mode without a server: %v", got)
 	}
 }

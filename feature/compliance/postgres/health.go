@@ -5,7 +5,7 @@ import (
 	checks "muster/monitor/health"
 )
 
-var connectionCheck = checks.DeclareConnection(checks.Connection{Name: "postgresql", Title: "PostgreSQL archive", Severity: checks.Critical, Role: operation.HelpDesk,
+var connectionCheck = checks.Declare(checks.Condition{Name: "postgresql", Title: "PostgreSQL archive", Severity: checks.Critical,
 	Effect: "Messages are not exported, and old history is unavailable. In blocking mode, users cannot send messages."})
 
 // Checks implements health.Checker.
@@ -13,5 +13,5 @@ func (f *Feature) Checks() []checks.Check {
 	if !f.configured() {
 		return nil
 	}
-	return []checks.Check{checks.Test(connectionCheck, "", f.test, operation.None{})}
+	return []checks.Check{checks.Test(connectionCheck, operation.HelpDesk, "", f.test, operation.None{})}
 }

@@ -9,22 +9,26 @@ import (
 	compliance "muster/feature/records/state"
 	"muster/fsm"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
-	alarmFailed = monitor.DeclareAlarm("postgresql-failed", monitor.Warning,
-		"The export of messages to the PostgreSQL archive is failing. Messages stay on the nodes and are exported later.",
-		"Diagnose with `muster test postgresql`.")
-	alarmLag = monitor.DeclareAlarm("postgresql-lag", monitor.Warning,
-		"The export of messages to PostgreSQL is behind by more than `postgresql.max_lag`. Unexported messages do not expire, so the nodes' disks can fill up.",
-		"Follow the progress with `muster status postgresql`. The alarm is expected during a backfill.")
-	alarmLoss = monitor.DeclareAlarm("postgresql-data-missing", monitor.Critical,
-		"The PostgreSQL database was restored, emptied or replaced, and now lacks archived messages that the nodes no longer store. The export, searches and queries for old history are stopped.",
-		"Restore a newer backup of the database. If there is none, run `muster postgresql accept-loss`.")
-	alarmBlocking = monitor.DeclareAlarm("postgresql-blocking", monitor.Critical,
-		"This node rejects messages because it cannot write them to PostgreSQL, and `postgresql.blocking` requires archiving before delivery.",
-		"Diagnose with `muster test postgresql`. To deliver messages meanwhile, set `postgresql.blocking` to false.")
+	alarmFailed = health.DeclareAlarm(health.Condition{Name: "postgresql-failed", Scope: health.Cluster, Severity: health.Warning,
+		Title: "The export to PostgreSQL fails", Page: "integrations/postgresql", System: "postgresql", Action: "postgresql.test",
+		Effect: "The export of messages to the PostgreSQL archive is failing. Messages stay on the nodes and are exported later.",
+		Remedy: "Test the connection to PostgreSQL, and fix the step that fails."})
+	alarmLag = health.DeclareAlarm(health.Condition{Name: "postgresql-lag", Scope: health.Cluster, Severity: health.Warning,
+		Title: "The export to PostgreSQL is behind", Page: "integrations/postgresql", System: "postgresql", Action: "postgresql.status",
+		Effect: "The export of messages to PostgreSQL is behind by more than `postgresql.max_lag`. Unexported messages do not expire, so the nodes' disks can fill up.",
+		Remedy: "Follow the progress. The alarm is expected during a backfill."})
+	alarmLoss = health.DeclareAlarm(health.Condition{Name: "postgresql-data-missing", Scope: health.Cluster, Severity: health.Critical,
+		Title: "PostgreSQL lacks exported messages", Page: "integrations/postgresql", System: "postgresql",
+		Effect: "The PostgreSQL database was restored, emptied or replaced, and now lacks archived messages that the nodes no longer store. The export, searches and queries for old history are stopped.",
+		Remedy: "Restore a newer backup of the database. If there is none, run `muster postgresql accept-loss`."})
+	alarmBlocking = health.DeclareAlarm(health.Condition{Name: "postgresql-blocking", Scope: health.Node, Severity: health.Critical, Separate: true,
+		Title: "Messages are rejected because PostgreSQL is unavailable", Page: "integrations/postgresql", System: "postgresql", Action: "postgresql.test",
+		Effect: "This node rejects messages because it cannot write them to PostgreSQL, and `postgresql.blocking` requires archiving before delivery.",
+		Remedy: "Test the connection to PostgreSQL from the affected node. To deliver messages meanwhile, set `postgresql.blocking` to false."})
 )
 
 const (
@@ -86,28 +90,28 @@ func (f *Feature) lag() time.Duration {
 	return 0
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	if !f.configured() {
 		if f.messages != nil && f.live.Bool(setBlocking) {
-			all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Reason: reasonNoServer.Text()})
+			all = append(all, alarmFailed.Alarm(reasonNoServer.Text()))
 		}
 		return all
 	}
 	if b := f.blocked.Load(); b != nil && f.live.Bool(setBlocking) && time.Since(b.last) < blockedShown {
-		all = append(all, monitor.Alarm{Name: alarmBlocking, Severity: monitor.Critical, Since: b.since, Reason: reasonBlocking.Text(describe(b.err))})
+		all = append(all, alarmBlocking.AlarmSince(b.since, reasonBlocking.Text(describe(b.err))))
 	}
 	job := f.jobs.Status(jobName)
 	switch err := job.Failure(); {
 	case !job.Running:
 		return all
 	case errors.Is(err, errLoss):
-		all = append(all, monitor.Alarm{Name: alarmLoss, Severity: monitor.Critical, Since: job.FailingSince, Reason: textLoss.Text()})
+		all = append(all, alarmLoss.AlarmSince(job.FailingSince, textLoss.Text()))
 	case err != nil && (time.Since(job.FailingSince) >= failedAfter || isUnusable(err)):
-		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: job.FailingSince, Reason: reasonFailed.Text(err.Error())})
+		all = append(all, alarmFailed.AlarmSince(job.FailingSince, reasonFailed.Text(err.Error())))
 	}
 	if lag, limit := f.lag(), f.live.Duration(setMaxLag); lag > limit {
-		all = append(all, monitor.Alarm{Name: alarmLag, Severity: monitor.Warning, Reason: reasonLag.Text(limit.String())})
+		all = append(all, alarmLag.Alarm(reasonLag.Text(limit.String())))
 	}
 	return all
 }

@@ -23,7 +23,7 @@ import (
 	"muster/internal/outside"
 	"muster/internal/process/metric"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -53,7 +53,7 @@ type Feature struct {
 }
 
 var (
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 )

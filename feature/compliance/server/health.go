@@ -7,7 +7,7 @@ import (
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "policy", Title: "Compliance server", Severity: health.Critical, Role: operation.Reader,
+var connectionCheck = health.Declare(health.Condition{Name: "policy", Title: "Compliance server", Severity: health.Critical,
 	Effect: "If no compliance server answers, events are rejected or pass unchecked (policy.on_failure)."})
 
 // Checks implements health.Checker.
@@ -23,5 +23,5 @@ func (f *Feature) Checks() []health.Check {
 		}
 		return report, nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", test, operation.None{})}
+	return []health.Check{health.Test(connectionCheck, operation.Reader, "", test, operation.None{})}
 }

@@ -11,14 +11,15 @@ import (
 	"muster/internal/outside"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/stanza"
 )
 
 var (
-	alarmServer = monitor.DeclareAlarm("policy-server", monitor.Warning,
-		"A compliance server in `policy.servers` is disconnected or does not answer. If no compliance server answers, the alarm is critical and `policy.on_failure` determines whether traffic is rejected or allowed.",
-		"Diagnose with `muster test policy`, and restart or reconnect the compliance server.")
+	alarmServer = health.DeclareAlarm(health.Condition{Name: "policy-server", Scope: health.Node, Severity: health.Warning, Escalates: true,
+		Title: "A compliance server is unavailable", Page: "integrations/policy", System: "compliance-server", Action: "policy.test",
+		Effect: "A compliance server in `policy.servers` is disconnected or does not answer. If no compliance server answers, the alarm is critical and `policy.on_failure` determines whether traffic is rejected or allowed.",
+		Remedy: "Test the connection, and restart or reconnect the compliance server."})
 
 	textSome   = phrase.New("alarm.policy-server", "compliance server unavailable: %s. The other compliance servers inspect its share of the traffic; diagnose with muster test policy")
 	textClosed = phrase.New("alarm.policy-server.closed", "no compliance server answers: %s. Traffic that needs its approval (policy.decide) is rejected; diagnose with muster test policy")
@@ -84,8 +85,8 @@ func (f *Feature) probe(ctx context.Context, domains []string) []Server {
 	return results
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	domains := serversOf(f.r.Live())
 	if len(domains) == 0 {
 		return nil
@@ -99,18 +100,17 @@ func (f *Feature) Alarms() []monitor.Alarm {
 			failing = append(failing, s.Name+" ("+s.Error+")")
 		}
 	}
-	alarm, list := monitor.Alarm{Name: alarmServer, Severity: monitor.Critical}, strings.Join(failing, ", ")
-	switch {
-	case len(failing) == 0:
+	if len(failing) == 0 {
 		return nil
-	case len(failing) < len(domains):
-		alarm.Severity, alarm.Reason = monitor.Warning, textSome.Text(list)
-	case f.failsOpen():
-		alarm.Reason = textOpen.Text(list)
-	default:
-		alarm.Reason = textClosed.Text(list)
 	}
-	return []monitor.Alarm{alarm}
+
+	reason, all := textClosed, len(failing) == len(domains)
+	if !all {
+		reason = textSome
+	} else if f.failsOpen() {
+		reason = textOpen
+	}
+	return []health.Alarm{alarmServer.Alarm(reason.Text(strings.Join(failing, ", "))).CriticalIf(all)}
 }
 
 // Metrics implements metric.Source.

@@ -25,7 +25,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 )
 
@@ -48,9 +48,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 }
 
 var (
-	alarmWall = monitor.DeclareAlarm("wall-incomplete", monitor.Warning,
-		"A side of an ethical wall is empty, or has a group that was deleted or cannot be synchronized completely. The last known members stay behind the wall, but users who have joined since may be missing. New accounts are presumed to be members of a group that cannot be listed.",
-		"Find the cause with `muster wall status`, and repair the group or change the wall with `muster wall set`.")
+	alarmWall = health.DeclareAlarm(health.Condition{Name: "wall-incomplete", Scope: health.Cluster, Severity: health.Warning,
+		Title: "An ethical wall may not cover all of its members", Page: "features/wall", Action: "wall.status",
+		Effect: "A side of an ethical wall is empty, or has a group that was deleted or cannot be synchronized completely. The last known members stay behind the wall, but users who have joined since may be missing. New accounts are presumed to be members of a group that cannot be listed.",
+		Remedy: "Find the cause in the walls' status, and repair the group or change the wall with `muster wall set`."})
 	textWall      = phrase.New("alarm.wall-incomplete", "ethical walls may miss members: %s. See muster wall status for all affected groups")
 	textNoGroup   = phrase.New("wall.no-group", "the group does not exist")
 	textEmptySide = phrase.New("wall.empty-side", "a side has no members")
@@ -351,8 +352,8 @@ func (f *Feature) watchWalls(reg *router.Registry) {
 	reg.Watch(duties.Duties, f.dutyChanged)
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	w := f.walls()
 	if w == nil || len(w.problems) == 0 {
 		return nil
@@ -367,7 +368,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 			texts = append(texts, p.Wall+": "+p.Problem)
 		}
 	}
-	return []monitor.Alarm{{Name: alarmWall, Severity: monitor.Warning, Reason: textWall.Text(strings.Join(texts, "; "))}}
+	return []health.Alarm{alarmWall.Alarm(textWall.Text(strings.Join(texts, "; ")))}
 }
 
 // Metrics implements metric.Source.

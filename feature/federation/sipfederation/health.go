@@ -6,7 +6,7 @@ import (
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "sip-federation", Title: "SIP federation", Severity: health.Critical, Role: operation.Reader,
+var connectionCheck = health.Declare(health.Condition{Name: "sip-federation", Title: "SIP federation", Severity: health.Critical,
 	Effect: "Contacts in the affected domain appear offline, and messages to them are queued."})
 
 // Checks implements health.Checker.
@@ -14,5 +14,5 @@ func (f *Feature) Checks() []health.Check {
 	if set, _ := sipdomain.Parse(settingsOf(f.r.Live())); len(set.Domains) == 0 {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.testDomains, TestInput{})}
+	return []health.Check{health.Test(connectionCheck, operation.Reader, "", f.testDomains, TestInput{})}
 }

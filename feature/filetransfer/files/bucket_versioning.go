@@ -14,12 +14,12 @@ import (
 const versioningTimeout = 3 * time.Second // within the time limit of a health check
 
 var (
-	ruleVersions = health.Declare(health.Rule{Name: "files-versions", Group: health.Data, Severity: health.Warning, Page: "features/file",
-		Passed: "Days for which the S3 bucket retains deleted files: %d", Failed: "The S3 bucket retains deleted files forever",
-		Problem: "Deleted and expired files remain as noncurrent versions.",
-		Cause:   "The bucket has versioning, and no lifecycle rule expires all of this cluster's noncurrent versions.",
-		Fix:     "Add a lifecycle rule that expires noncurrent versions after the retention period of your backups."})
-	ruleVersionsUnknown = health.Declare(health.Rule{Name: "files-versions-unknown", Group: health.Data, Severity: health.Warning,
+	ruleVersions = health.Declare(health.Condition{Name: "files-versions", Group: health.Data, Severity: health.Warning, Page: "features/file",
+		Passed: "Days for which the S3 bucket retains deleted files: %d", Title: "The S3 bucket retains deleted files forever",
+		Effect: "Deleted and expired files remain as noncurrent versions.",
+		Cause:  "The bucket has versioning, and no lifecycle rule expires all of this cluster's noncurrent versions.",
+		Remedy: "Add a lifecycle rule that expires noncurrent versions after the retention period of your backups."})
+	ruleVersionsUnknown = health.Declare(health.Condition{Name: "files-versions-unknown", Group: health.Data, Severity: health.Warning,
 		Passed: "It is unknown whether the S3 bucket retains deleted files (%s)"})
 )
 

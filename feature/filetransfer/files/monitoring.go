@@ -11,7 +11,7 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/internal/storage/fileid"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 type counters struct {
@@ -35,8 +35,8 @@ func (c *counters) unjudged() { c.failTime.Store(time.Now().Unix()) }
 func (c *counters) full() { c.fullTime.Store(time.Now().Unix()) }
 
 var (
-	_ metric.Source    = (*Feature)(nil)
-	_ monitor.Reporter = (*Feature)(nil)
+	_ metric.Source   = (*Feature)(nil)
+	_ health.Reporter = (*Feature)(nil)
 )
 
 // Metrics implements metric.Source.
@@ -78,31 +78,50 @@ const (
 const freeSpace = "Free disk space, shorten files.expiry, or delete files (muster file list)."
 
 var (
-	diskAlarm = monitor.DeclareAlarm("files-disk", monitor.Warning,
-		"A node has less disk space for files than files.max_size, or has refused an upload or replica for lack of space.", freeSpace)
-	spaceAlarm = monitor.DeclareAlarm("files-space", monitor.Warning,
-		"Uploaded files use 90% of the total storage quota (files.space). Uploads are refused at the limit.", "Raise files.space, shorten files.expiry, or delete files (muster file list).")
-	checkAlarm = monitor.DeclareAlarm("files-check", monitor.Warning,
-		"The content scanner did not answer within files.check_time. Unscanned files are quarantined unless files.check_required is false.", "Check the scanner and the URL in files.check.")
-	bucketAlarm = monitor.DeclareAlarm("files-bucket", monitor.Warning,
-		"A node cannot access the S3 bucket for uploaded files. Uploads to the bucket and downloads from it fail.", "Run muster test file bucket on that node.")
-	copiesAlarm = monitor.DeclareAlarm("files-copies", monitor.Warning,
-		"Uploaded files cannot be copied to the SFTP server in files.copies. The files are queued and do not expire until they are copied.", "Run muster test file copies.")
-	missingAlarm = monitor.DeclareAlarm("files-missing", monitor.Warning,
-		"Replicas of uploaded files are missing or damaged on a node. The node restores them automatically from other nodes.", "If the alarm persists, start the nodes that are down and check muster status file.")
-	aloneAlarm = monitor.DeclareAlarm("files-alone", monitor.Warning,
-		"Some uploaded files exist on only one running node or in only one site, so one more failure makes them unavailable. After a node failure, the alarm is delayed by 15 minutes.",
-		"Start or remove the nodes that are down, and check the disk space of the others. muster status file shows the progress of re-replication.")
-	unavailableAlarm = monitor.DeclareAlarm("files-unavailable", monitor.Critical,
-		"Some uploaded files have no intact replica on a running node or in the S3 bucket, and cannot be downloaded.",
-		"List them with muster file problems. Start the nodes that hold them, restore them from a backup, or delete them.")
-	damagedAlarm = monitor.DeclareAlarm("files-damaged", monitor.Warning,
-		"A node's replica of an uploaded file failed checksum verification in the last 24 hours. The replica is repaired automatically from another node.", "Check the node's disk, and run muster file verify.")
-	peerAlarm = monitor.DeclareAlarm("files-peer", monitor.Warning,
-		"Expired or deleted uploads cannot be purged until each peer cluster confirms that its compliance records do not need them. A peer's confirmation has been missing for 15 minutes. The files cannot be downloaded, but still use disk space.",
-		"Check muster status peer. Reconnect the peer or remove it.")
-	siteAlarm = monitor.DeclareAlarm("files-site", monitor.Warning,
-		"A node rejected file uploads in the last 10 minutes because it could not replicate the files to another site, although that site is up.", "Check the disk space of that site's nodes and the link between the sites.")
+	diskAlarm = health.DeclareAlarm(health.Condition{Name: "files-disk", Scope: health.Node, Severity: health.Warning,
+		Title: "No disk space for uploaded files", Page: "features/file",
+		Effect: "A node has less disk space for files than files.max_size, or has refused an upload or replica for lack of space.",
+		Remedy: freeSpace})
+	spaceAlarm = health.DeclareAlarm(health.Condition{Name: "files-space", Scope: health.Cluster, Severity: health.Warning,
+		Title: "File storage quota almost reached", Page: "integrations/files",
+		Effect: "Uploaded files use 90%% of the total storage quota (files.space). Uploads are refused at the limit.",
+		Remedy: "Raise files.space, shorten files.expiry, or delete files (muster file list)."})
+	checkAlarm = health.DeclareAlarm(health.Condition{Name: "files-check", Scope: health.Node, Severity: health.Warning,
+		Title: "The file content scanner is not responding", Page: "integrations/files",
+		Effect: "The content scanner did not answer within files.check_time. Unscanned files are quarantined unless files.check_required is false.",
+		Remedy: "Check the scanner and the URL in files.check."})
+	bucketAlarm = health.DeclareAlarm(health.Condition{Name: "files-bucket", Scope: health.Node, Severity: health.Warning,
+		Title: "The S3 bucket for uploaded files is unavailable", Page: "integrations/files", System: "files-s3", Action: "file.test-bucket",
+		Effect: "A node cannot access the S3 bucket for uploaded files. Uploads to the bucket and downloads from it fail.",
+		Remedy: "Test the bucket from the affected node, and fix the step that fails."})
+	copiesAlarm = health.DeclareAlarm(health.Condition{Name: "files-copies", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Copies of files cannot be written to the file server", Page: "integrations/file-copies", System: "files-sftp", Action: "file.test",
+		Effect: "Uploaded files cannot be copied to the SFTP server in files.copies. The files are queued and do not expire until they are copied.",
+		Remedy: "Test the connection to the SFTP server, and fix the step that fails."})
+	missingAlarm = health.DeclareAlarm(health.Condition{Name: "files-missing", Scope: health.Node, Severity: health.Warning,
+		Title: "Replicas of uploaded files are missing", Page: "features/file", Action: "file.status",
+		Effect: "Replicas of uploaded files are missing or damaged on a node. The node restores them automatically from other nodes.",
+		Remedy: "If the alarm persists, start the nodes that are down and check the replication status."})
+	aloneAlarm = health.DeclareAlarm(health.Condition{Name: "files-alone", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Some uploaded files have no replica", Passed: "All uploaded files are fully replicated", Group: health.Data, Page: "features/file", Action: "file.status",
+		Effect: "Some uploaded files exist on only one running node or in only one site, so one more failure makes them unavailable. After a node failure, the alarm is delayed by 15 minutes.",
+		Remedy: "Start or remove the nodes that are down, and check the disk space of the others. The replication status shows the progress."})
+	unavailableAlarm = health.DeclareAlarm(health.Condition{Name: "files-unavailable", Scope: health.Cluster, Severity: health.Critical,
+		Title: "Uploaded files are unavailable", Passed: "All uploaded files are available", Group: health.Data, Page: "features/file", Action: "file.problems",
+		Effect: "Some uploaded files have no intact replica on a running node or in the S3 bucket, and cannot be downloaded.",
+		Remedy: "List the files. Start the nodes that hold them, restore them from a backup, or delete them."})
+	damagedAlarm = health.DeclareAlarm(health.Condition{Name: "files-damaged", Scope: health.Node, Severity: health.Warning,
+		Title: "Uploaded files are damaged", Page: "features/file", Action: "file.verify",
+		Effect: "A node's replica of an uploaded file failed checksum verification in the last 24 hours. The replica is repaired automatically from another node.",
+		Remedy: "Check the node's disk, and verify the files."})
+	peerAlarm = health.DeclareAlarm(health.Condition{Name: "files-peer", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Deleted files stay on disk until a peer cluster confirms that it does not need them", Page: "peers",
+		Effect: "Expired or deleted uploads cannot be purged until each peer cluster confirms that its compliance records do not need them. A peer's confirmation has been missing for 15 minutes. The files cannot be downloaded, but still use disk space.",
+		Remedy: "Check muster status peer. Reconnect the peer or remove it."})
+	siteAlarm = health.DeclareAlarm(health.Condition{Name: "files-site", Scope: health.Node, Severity: health.Warning,
+		Title: "Uploads rejected: another site cannot store replicas", Page: "features/file",
+		Effect: "A node rejected file uploads in the last 10 minutes because it could not replicate the files to another site, although that site is up.",
+		Remedy: "Check the disk space of that site's nodes and the link between the sites."})
 )
 
 var (
@@ -124,11 +143,11 @@ func within(d time.Duration, unix *atomic.Int64) bool {
 	return time.Since(time.Unix(unix.Load(), 0)) < d
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
-	var all []monitor.Alarm
-	warn := func(name, reason string) {
-		all = append(all, monitor.Alarm{Name: name, Severity: monitor.Warning, Reason: reason})
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
+	var all []health.Alarm
+	warn := func(c health.Condition, reason string) {
+		all = append(all, c.Alarm(reason))
 	}
 	if !f.running.Load() {
 		return nil
@@ -154,7 +173,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 		warn(peerAlarm, peerText.Text(n))
 	}
 	if since, err := f.bucket.failing(); err != nil {
-		all = append(all, monitor.Alarm{Name: bucketAlarm, Severity: monitor.Warning, Since: since, Reason: bucketText.Text(fileid.Redact(fault.Explain(err)))})
+		all = append(all, bucketAlarm.AlarmSince(since, bucketText.Text(fileid.Redact(fault.Explain(err)))))
 	}
 	if n := f.missing.len(); n > 0 {
 		warn(missingAlarm, missingText.Text(n))
@@ -167,7 +186,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 			warn(aloneAlarm, aloneText.Text(c.overdue))
 		}
 		if c.unavailable > 0 {
-			all = append(all, monitor.Alarm{Name: unavailableAlarm, Severity: monitor.Critical, Reason: unavailableText.Text(c.unavailable)})
+			all = append(all, unavailableAlarm.Alarm(unavailableText.Text(c.unavailable)))
 		}
 	}
 	return append(all, f.outsideAlarms()...)

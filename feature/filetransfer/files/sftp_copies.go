@@ -22,7 +22,7 @@ import (
 	"muster/internal/process/pause"
 	"muster/internal/storage/fileid"
 	"muster/internal/storage/fileserver"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/jobs"
 )
 
@@ -197,14 +197,14 @@ func (f *Feature) outsideKey() ed25519.PrivateKey {
 	return ed25519.NewKeyFromSeed(f.mac("copies", nil))
 }
 
-func (f *Feature) outsideAlarms() []monitor.Alarm {
+func (f *Feature) outsideAlarms() []health.Alarm {
 	s := &f.outside
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.err == nil {
 		return nil
 	}
-	return []monitor.Alarm{{Name: copiesAlarm, Severity: monitor.Warning, Since: s.since, Reason: copiesText.Text(fileid.Redact(fault.Explain(s.err)))}}
+	return []health.Alarm{copiesAlarm.AlarmSince(s.since, copiesText.Text(fileid.Redact(fault.Explain(s.err))))}
 }
 
 func (f *Feature) outsideMetrics() []metric.Sample {

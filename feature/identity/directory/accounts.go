@@ -20,7 +20,7 @@ import (
 	"muster/internal/process/panics"
 	"muster/internal/process/pause"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -52,7 +52,7 @@ type AccountReader interface {
 // polling is the outcome of the last poll, on the node that runs the job.
 type polling struct {
 	mu      sync.Mutex
-	alarms  []monitor.Alarm
+	alarms  []health.Alarm
 	success time.Time
 	unknown string // as AccountReport.Problem
 }
@@ -87,7 +87,7 @@ func (f *Feature) Follows(domain string) bool {
 // mistakes a user who is being renamed for a missing one.
 func (f *Feature) accountsJob() router.Job {
 	var lastPoll time.Time
-	return router.Job{Name: alarmAccounts, Every: pollStep, MaxRetry: pollStep, Delayed: true, OwnAlarm: true,
+	return router.Job{Name: alarmAccounts.Name, Every: pollStep, MaxRetry: pollStep, Delayed: true, OwnAlarm: true,
 		Pause: func(time.Duration) time.Duration { return pause.NextTick(pollStep) },
 		Step:  func(ctx context.Context) (bool, error) { return false, f.updateAccounts(ctx, &lastPoll) },
 		Begin: func() func() {
@@ -134,7 +134,7 @@ func (f *Feature) syncAndPoll(ctx context.Context, confirmed bool) error {
 		report, pollErr := f.poll(ctx, nil, confirmed && err == nil, nil) // access is revoked even if users cannot be listed
 		f.polled(report, pollErr)
 		return cmp.Or(err, pollErr)
-	}, "callback", "job "+alarmAccounts)
+	}, "callback", "job "+alarmAccounts.Name)
 	f.syncing.end(run, jobs.Redact(err))
 	return err
 }
@@ -273,8 +273,8 @@ func (f *Feature) polled(report *AccountReport, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.alarms = nil
-	warn := func(name, reason string) {
-		p.alarms = append(p.alarms, monitor.Alarm{Name: name, Severity: monitor.Warning, Reason: reason})
+	warn := func(c health.Condition, reason string) {
+		p.alarms = append(p.alarms, c.Alarm(reason))
 	}
 	switch {
 	case err != nil:
@@ -294,13 +294,13 @@ func (f *Feature) polled(report *AccountReport, err error) {
 	}
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	all := append(f.groupAlarms(), f.userAlarms()...)
 	f.polling.mu.Lock()
 	defer f.polling.mu.Unlock()
 	if f.polling.unknown != "" {
-		all = append(all, monitor.Alarm{Name: alarmUnknown, Severity: monitor.Warning, Reason: f.polling.unknown})
+		all = append(all, alarmUnknown.Alarm(f.polling.unknown))
 	}
 	return append(all, f.polling.alarms...)
 }

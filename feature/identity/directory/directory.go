@@ -25,7 +25,7 @@ import (
 	"muster/internal/model/person"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/secret"
@@ -77,8 +77,8 @@ type Feature struct {
 }
 
 var (
-	_ monitor.Reporter = (*Feature)(nil)
-	_ metric.Source    = (*Feature)(nil)
+	_ health.Reporter = (*Feature)(nil)
+	_ metric.Source   = (*Feature)(nil)
 )
 
 // Dependents are the parts of other features that decide what is read from LDAP.

@@ -15,7 +15,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/model/person"
 	"muster/internal/rpc"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -239,14 +239,13 @@ func (f *Feature) readSoon(fsm.Change) {
 	f.reading.wake.Send()
 }
 
-func (f *Feature) groupAlarms() []monitor.Alarm {
+func (f *Feature) groupAlarms() []health.Alarm {
 	f.reading.mu.Lock()
 	defer f.reading.mu.Unlock()
 	if !f.reading.here || f.reading.Problem == "" || time.Since(f.reading.Since) < tryAgain {
 		return nil // the next try may do
 	}
-	return []monitor.Alarm{{Name: alarmGroups, Severity: monitor.Warning, Since: f.reading.Since,
-		Reason: textDirectoryGroups.Text(f.reading.Problem)}}
+	return []health.Alarm{alarmGroups.AlarmSince(f.reading.Since, textDirectoryGroups.Text(f.reading.Problem))}
 }
 
 // askReading asks a node how it reads the groups, or with an order to read them now.

@@ -9,26 +9,26 @@ import (
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "ldap", Title: "LDAP directory", Severity: health.Critical, Role: operation.HelpDesk,
+var connectionCheck = health.Declare(health.Condition{Name: "ldap", Title: "LDAP directory", Severity: health.Critical,
 	Effect: "LDAP users cannot log in through a server that fails the test."})
 
-var ruleRevocation = health.Declare(health.Rule{Name: "ldap-revocation", Group: health.Integrations, Severity: health.Warning,
-	Failed:  "LDAP directory: disabled accounts cannot be detected",
-	Problem: "Users who are disabled or deleted in LDAP keep their open sessions and push registrations. LDAP users cannot use API tokens or SIP passwords.",
-	Fix:     "Set ldap.base and a search account (ldap.bind_dn, `muster secret set ldap`). Until then, disable such users in Muster too."})
+var ruleRevocation = health.Declare(health.Condition{Name: "ldap-revocation", Group: health.Integrations, Severity: health.Warning,
+	Title:  "LDAP directory: disabled accounts cannot be detected",
+	Effect: "Users who are disabled or deleted in LDAP keep their open sessions and push registrations. LDAP users cannot use API tokens or SIP passwords.",
+	Remedy: "Set ldap.base and a search account (ldap.bind_dn, `muster secret set ldap`). Until then, disable such users in Muster too."})
 
-var ruleUncovered = health.Declare(health.Rule{Name: "ldap-uncovered", Group: health.Integrations, Severity: health.Warning, Page: "users",
-	Failed:  "LDAP directory: some LDAP users are outside its domains",
-	Problem: "Users with a password from help desk whose LDAP entry is no longer checked: %d.",
-	Fix:     "Add their domain to ldap.domains. To make them local users instead, set their passwords as an administrator."})
+var ruleUncovered = health.Declare(health.Condition{Name: "ldap-uncovered", Group: health.Integrations, Severity: health.Warning, Page: "users",
+	Title:  "LDAP directory: some LDAP users are outside its domains",
+	Effect: "Users with a password from help desk whose LDAP entry is no longer checked: %d.",
+	Remedy: "Add their domain to ldap.domains. To make them local users instead, set their passwords as an administrator."})
 
-var ruleUntied = health.Declare(health.Rule{Name: "ldap-help-desk-passwords", Group: health.Integrations, Severity: health.Warning, Page: "users",
-	Failed:  "LDAP directory: passwords from help desk outlive the LDAP entry",
-	Problem: "LDAP users who can still log in after their entry is disabled or deleted: %d.",
-	Fix:     "Return each user to LDAP with `muster user passwd JID --directory`. Passwords that are set with a search account (ldap.bind_dn) end with the entry."})
+var ruleUntied = health.Declare(health.Condition{Name: "ldap-help-desk-passwords", Group: health.Integrations, Severity: health.Warning, Page: "users",
+	Title:  "LDAP directory: passwords from help desk outlive the LDAP entry",
+	Effect: "LDAP users who can still log in after their entry is disabled or deleted: %d.",
+	Remedy: "Return each user to LDAP with `muster user passwd JID --directory`. Passwords that are set with a search account (ldap.bind_dn) end with the entry."})
 
 // usersCheck returns a check that fails if find names any users.
-func usersCheck(rule health.Rule, find func(context.Context) []string) health.Check {
+func usersCheck(rule health.Condition, find func(context.Context) []string) health.Check {
 	return health.Check{Name: rule.Name, Run: func(ctx context.Context) ([]health.Result, error) {
 		names := find(ctx)
 		if ctx.Err() != nil || len(names) == 0 {
@@ -74,10 +74,10 @@ func (f *Feature) Checks() []health.Check {
 	if !health.Configured(f.router.State(), f.router.Node(), "ldap.servers") {
 		return nil
 	}
-	checks := []health.Check{health.Test(connectionCheck, "", f.test, Query{})}
+	checks := []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.test, Query{})}
 	if slices.ContainsFunc(f.router.IMDomains(), f.bindOnly) {
 		checks = append(checks, usersCheck(ruleUntied, f.untiedUsers))
-		checks = append(checks, health.Check{Name: ruleRevocation.Name, Run: func(context.Context) ([]health.Result, error) {
+		checks = append(checks, health.Check{Name: ruleRevocation.Name, Hardening: true, Run: func(context.Context) ([]health.Result, error) {
 			return []health.Result{ruleRevocation.Result(false)}, nil
 		}})
 	}

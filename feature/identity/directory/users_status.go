@@ -11,7 +11,7 @@ import (
 	"muster/internal/process/metric"
 	"muster/internal/process/pause"
 	"muster/internal/rpc"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // callUserSync asks the node that runs the job for its status, and with a request also to synchronize now.
@@ -160,9 +160,9 @@ func (f *Feature) syncUsersNow(ctx context.Context, in *PollRequest) (*UserStatu
 	return out, nil
 }
 
-func (f *Feature) userAlarms() []monitor.Alarm {
+func (f *Feature) userAlarms() []health.Alarm {
 	if s := f.syncing.get(); s.err != nil && f.syncsUsers() {
-		return []monitor.Alarm{{Name: alarmUsers, Severity: monitor.Warning, Reason: textUsersFailed.Text(fault.Public(s.err))}}
+		return []health.Alarm{alarmUsers.Alarm(textUsersFailed.Text(fault.Public(s.err)))}
 	}
 	return nil
 }

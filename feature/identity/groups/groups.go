@@ -10,7 +10,7 @@ import (
 	"muster/feature/identity/groups/state"
 	"muster/fsm"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 )
 
@@ -44,9 +44,10 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	return nil
 }
 
-var alarmIncomplete = monitor.DeclareAlarm("usergroup-incomplete", monitor.Warning,
-	"A user group that a retention rule, legal hold, role, duty or MUC room uses was deleted in its source, or cannot be read completely.",
-	"Find the cause with `muster usergroup list`, and repair the group in LDAP or CUCM, or stop using it.")
+var alarmIncomplete = health.DeclareAlarm(health.Condition{Name: "usergroup-incomplete", Scope: health.Cluster, Severity: health.Warning,
+	Title: "A user group may have the wrong members", Page: "features/usergroup",
+	Effect: "A user group that a retention rule, legal hold, role, duty or MUC room uses was deleted in its source, or cannot be read completely.",
+	Remedy: "Find the cause with `muster usergroup list`, and repair the group in LDAP or CUCM, or stop using it."})
 
 const listedProblems = 5
 
@@ -82,13 +83,13 @@ func (f *Feature) summaryOf(r fsm.Reader) (s summary) {
 	return s
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	problems := f.summarize().problems
 	if len(problems) == 0 {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmIncomplete, Severity: monitor.Warning, Reason: textIncomplete.Text(strings.Join(problems, "; "))}}
+	return []health.Alarm{alarmIncomplete.Alarm(textIncomplete.Text(strings.Join(problems, "; ")))}
 }
 
 // Metrics implements metric.Source.

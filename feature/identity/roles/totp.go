@@ -20,7 +20,6 @@ import (
 	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/security/fips"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -31,9 +30,10 @@ const (
 )
 
 var (
-	alarmLocked = monitor.DeclareAlarm("totp-locked", monitor.Warning,
-		"A web console login used the correct password, but five or more wrong second-factor (TOTP) codes. The alarm clears when the user enters a correct code.",
-		"If the user did not enter the wrong codes, change the user's password. If the authenticator is lost, run `muster totp reset USER` on a node.")
+	alarmLocked = health.DeclareAlarm(health.Condition{Name: "totp-locked", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Repeated wrong TOTP codes", Page: "logins",
+		Effect: "A web console login used the correct password, but five or more wrong second-factor (TOTP) codes. The alarm clears when the user enters a correct code.",
+		Remedy: "If the user did not enter the wrong codes, change the user's password. If the authenticator is lost, run `muster totp reset USER` on a node."})
 
 	textGuessed   = phrase.New("alarm.totp-locked.reason", "%s entered the correct password and repeated wrong TOTP codes; change the password if this was not the user")
 	textWrongCode = phrase.New("totp.wrong", "incorrect verification code; check that the device's clock is correct")
@@ -127,8 +127,8 @@ func (f *Feature) RemoveTOTP(ctx context.Context, name, code string) error {
 	return f.router.Propose(ctx, state.RemoveTOTPEntry(name))
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	var users []string
 	state.EachTOTP(f.router.State(), func(name string, t state.TOTP) {
 		if t.Failures >= state.MaxFailures && user.Exists(f.router.State(), name) { // not under a deleted user's alias
@@ -138,20 +138,20 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	if len(users) == 0 {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmLocked, Severity: monitor.Warning, Reason: textGuessed.Text(strings.Join(users, ", "))}}
+	return []health.Alarm{alarmLocked.Alarm(textGuessed.Text(strings.Join(users, ", ")))}
 }
 
-var ruleEnrolled = health.Declare(health.Rule{Name: "totp-enrolled", Group: health.Users, Severity: health.Warning, Page: "totp",
-	Passed: "All users who require a second factor have enrolled", Failed: "Users who have not enrolled the required second factor: %d",
-	Problem: "Anyone who knows such a user's password can enroll an authenticator app for that user.",
-	Fix:     "Find them with muster totp list. Have them log in to the web console with their password, or remove their roles."})
+var ruleEnrolled = health.Declare(health.Condition{Name: "totp-enrolled", Group: health.Users, Severity: health.Warning, Page: "totp",
+	Passed: "All users who require a second factor have enrolled", Title: "Users who have not enrolled the required second factor: %d",
+	Effect: "Anyone who knows such a user's password can enroll an authenticator app for that user.",
+	Remedy: "Find them with muster totp list. Have them log in to the web console with their password, or remove their roles."})
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {
 	if !state.RequiresTOTP(f.router.State(), operation.Administrator) {
 		return nil
 	}
-	return []health.Check{{Name: "totp", Run: func(ctx context.Context) ([]health.Result, error) {
+	return []health.Check{{Name: "totp", Hardening: true, Run: func(ctx context.Context) ([]health.Result, error) {
 		list, err := f.listTOTP(ctx, nil)
 		if err != nil {
 			return nil, err

@@ -18,7 +18,7 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -32,9 +32,10 @@ const (
 )
 
 var (
-	alarmStalled = monitor.DeclareAlarm("scheme-stalled", monitor.Warning,
-		"The migration of users' JIDs to a new IM address scheme has made no progress for 10 minutes. Until it finishes, CUCM synchronization is paused and LDAP users who still have their old JID cannot log in.",
-		"Check quorum and replication with `muster status`. Look for unfinished user moves between clusters with `muster move status`. The migration resumes automatically.")
+	alarmStalled = health.DeclareAlarm(health.Condition{Name: "scheme-stalled", Scope: health.Cluster, Severity: health.Warning,
+		Title: "The change of the IM address scheme has stalled", Page: "features/scheme", Action: "scheme.status",
+		Effect: "The migration of users' JIDs to a new IM address scheme has made no progress for 10 minutes. Until it finishes, CUCM synchronization is paused and LDAP users who still have their old JID cannot log in.",
+		Remedy: "Check quorum and replication with `muster status`. Look for unfinished user moves between clusters with `muster move status`. The migration resumes automatically."})
 	textStalled = phrase.New("alarm.scheme-stalled", "the change of the IM address scheme is not progressing (users left: %d); see muster scheme status")
 )
 
@@ -55,8 +56,8 @@ type Feature struct {
 }
 
 var (
-	_ monitor.Reporter = (*Feature)(nil)
-	_ metric.Source    = (*Feature)(nil)
+	_ health.Reporter = (*Feature)(nil)
+	_ metric.Source   = (*Feature)(nil)
 )
 
 // New returns the feature.
@@ -120,10 +121,10 @@ func (f *Feature) renameNext(ctx context.Context) error {
 	return f.r.Propose(ctx, skips...)
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	if p := state.Latest(f.r.State()); p.Remaining > 0 && time.Since(p.Advanced) > stalledAfter {
-		return []monitor.Alarm{{Name: alarmStalled, Severity: monitor.Warning, Reason: textStalled.Text(p.Remaining)}}
+		return []health.Alarm{alarmStalled.Alarm(textStalled.Text(p.Remaining))}
 	}
 	return nil
 }

@@ -6,7 +6,7 @@ import (
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "sso", Title: "Single sign-on", Severity: health.Critical, Role: operation.Reader,
+var connectionCheck = health.Declare(health.Condition{Name: "sso", Title: "Single sign-on", Severity: health.Critical,
 	Effect: "Users may be unable to log in through the identity provider."})
 
 // Checks implements health.Checker.
@@ -14,5 +14,5 @@ func (f *Feature) Checks() []health.Check {
 	if state.Config(f.router.State()).Provider == nil && f.router.Live().String(setIssuer) == "" {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.check, operation.None{})}
+	return []health.Check{health.Test(connectionCheck, operation.Reader, "", f.check, operation.None{})}
 }

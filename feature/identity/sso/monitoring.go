@@ -6,7 +6,7 @@ import (
 	"muster/feature/identity/sso/state"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // How long before the IdP's last signing certificate expires the alarm is raised, and becomes critical.
@@ -16,32 +16,31 @@ const (
 )
 
 var (
-	alarmCertificate = monitor.DeclareAlarm("sso-certificate", monitor.Warning,
-		"The SAML IdP's last signing certificate expires within 30 days (critical within 7). After that, SAML logins fail.",
-		"Renew the certificate at the IdP, then run `muster sso import`.")
-	alarmRecovery = monitor.DeclareAlarm("sso-recovery", monitor.Warning,
-		"The console's recovery login page (/console/recovery) is enabled, so administrators can bypass single sign-on with a password.",
-		"Run `muster sso recovery off` when the IdP works again.")
+	alarmCertificate = health.DeclareAlarm(health.Condition{Name: "sso-certificate", Scope: health.Cluster, Severity: health.Warning, Escalates: true,
+		Title: "The IdP's signing certificate is expiring", Page: "integrations/sso", System: "sso",
+		Effect: "The SAML IdP's last signing certificate expires within 30 days (critical within 7). After that, SAML logins fail.",
+		Remedy: "Renew the certificate at the IdP, then run `muster sso import`."})
+	alarmRecovery = health.DeclareAlarm(health.Condition{Name: "sso-recovery", Scope: health.Cluster, Severity: health.Warning,
+		Title: "The single sign-on recovery URL is on", Page: "integrations/sso", Action: "sso.recovery state=off",
+		Effect: "The console's recovery login page (/console/recovery) is enabled, so administrators can bypass single sign-on with a password.",
+		Remedy: "Turn the recovery login off when the IdP works again."})
 
 	textCertificate = phrase.New("alarm.sso-certificate.reason", "the SAML IdP's signing certificate is valid only until %s; after that, SAML logins fail. Renew it at the IdP and import the metadata again")
 	textRecovery    = phrase.New("alarm.sso-recovery.reason", "the recovery URL is on, so administrators can bypass single sign-on with a password. Switch it off with muster sso recovery off")
 )
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	c := state.Config(f.router.State())
 	if c.Enabled == 0 {
 		return nil
 	}
 	if last := lastExpiry(c.Provider); time.Until(last) < expiryWarning {
-		a := monitor.Alarm{Name: alarmCertificate, Severity: monitor.Warning, Reason: textCertificate.Text(last.UTC().Format(time.DateOnly))}
-		if time.Until(last) < expiryCritical {
-			a.Severity = monitor.Critical
-		}
-		all = append(all, a)
+		a := alarmCertificate.Alarm(textCertificate.Text(last.UTC().Format(time.DateOnly)))
+		all = append(all, a.CriticalIf(time.Until(last) < expiryCritical))
 	}
 	if c.Recovery {
-		all = append(all, monitor.Alarm{Name: alarmRecovery, Severity: monitor.Warning, Reason: textRecovery.Text()})
+		all = append(all, alarmRecovery.Alarm(textRecovery.Text()))
 	}
 	return all
 }

@@ -23,7 +23,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -53,7 +53,7 @@ var (
 	_ auth.Bearers       = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 	_ operation.Grantor  = (*Feature)(nil)
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 )
 

@@ -9,7 +9,7 @@ import (
 	"muster/feature/messaging/archive"
 	message "muster/feature/messaging/message/state"
 	"muster/internal/phrase"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -17,9 +17,10 @@ import (
 const bounceAlarmLifetime = time.Hour
 
 var (
-	alarmBounced = monitor.DeclareAlarm("bot-bounced", monitor.Warning,
-		"A bot's message was accepted but then returned, for example by a peer cluster. It was not delivered.",
-		"Find the recipients in the log events `bot_message_bounced`, and run `muster message trace`. The alarm clears one hour after the last bounce.")
+	alarmBounced = health.DeclareAlarm(health.Condition{Name: "bot-bounced", Scope: health.Node, Severity: health.Warning,
+		Title: "A bot's message was returned undelivered", Page: "features/bot",
+		Effect: "A bot's message was accepted but then returned, for example by a peer cluster. It was not delivered.",
+		Remedy: "Find the recipients in the log events `bot_message_bounced`, and run `muster message trace`. The alarm clears one hour after the last bounce."})
 	textBounced = phrase.New("alarm.bot-bounced", "a message from the bot %s to %s was returned undelivered (%s); diagnose with muster message trace")
 )
 
@@ -58,10 +59,10 @@ func (f *Feature) fromRecipient(c *router.Ctx, p *stanza.Packet) bool {
 	return len(page.Messages) > 0
 }
 
-func (f *Feature) bounceAlarms() []monitor.Alarm {
+func (f *Feature) bounceAlarms() []health.Alarm {
 	b := f.usage.bounced.Load()
 	if b == nil || time.Since(b.at) > bounceAlarmLifetime {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmBounced, Severity: monitor.Warning, Reason: textBounced.Text(b.bot, b.recipient, b.condition)}}
+	return []health.Alarm{alarmBounced.Alarm(textBounced.Text(b.bot, b.recipient, b.condition))}
 }

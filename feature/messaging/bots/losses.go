@@ -13,7 +13,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/model/botapi"
 	"muster/internal/phrase"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -21,14 +20,11 @@ import (
 // destination and to administrators, however many requests are accepted afterwards.
 
 var (
-	alarmLimited = monitor.DeclareAlarm("webhook-rate-limited", monitor.Warning,
-		"Requests of an incoming webhook or a bot were refused by the rate limit within the last hour. Their messages are lost unless the sender repeats them.",
-		"Group alerts in the sending system, or raise `bots.message_rate`. The alarm clears one hour after the last such refusal.")
+	alarmLimited = health.DeclareAlarm(health.Condition{Name: "webhook-rate-limited", Scope: health.Cluster, Severity: health.Warning,
+		Title: "The rate limit refused messages of a webhook or bot", Page: "features/webhook",
+		Effect: "Requests of an incoming webhook or a bot were refused by the rate limit within the last hour. Their messages are lost unless the sender repeats them.",
+		Remedy: "Group alerts in the sending system, or raise `bots.message_rate`. The alarm clears one hour after the last such refusal."})
 	textLimited = phrase.New("alarm.webhook-rate-limited", "the rate limit refused %d messages of webhooks or bots (%s), which may be lost; group alerts in the sending system, or raise bots.message_rate")
-
-	ruleLimited = health.Declare(health.Rule{Name: "webhook-rate", Group: health.Integrations, Severity: health.Warning, Page: "features/webhook",
-		Passed: "No webhook or bot was refused by the rate limit in the last hour", Failed: "The rate limit refused %d messages of webhooks or bots: %s",
-		Problem: "These messages are lost unless the sender repeats them.", Fix: "Group alerts in the sending system, or raise bots.message_rate."})
 )
 
 // losses has the refusals of this node that the webhooks' destinations have not been told of.
@@ -112,25 +108,10 @@ func limited(all []*state.Credential) (count int, senders string) {
 	return count, health.List(names)
 }
 
-func (f *Feature) lossAlarms() []monitor.Alarm {
+func (f *Feature) lossAlarms() []health.Alarm {
 	count, senders := limited(f.troubled())
 	if count == 0 {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmLimited, Severity: monitor.Warning, Reason: textLimited.Text(count, senders)}}
-}
-
-// Checks implements health.Checker.
-func (f *Feature) Checks() []health.Check {
-	return []health.Check{{Name: "webhooks", Run: func(context.Context) ([]health.Result, error) {
-		all := state.All(f.r.State())
-		if len(all) == 0 {
-			return nil, nil
-		}
-		for _, c := range all {
-			c.Usage = f.usage.of(c)
-		}
-		count, senders := limited(all)
-		return []health.Result{ruleLimited.Result(count == 0, count, senders).Explaining(alarmLimited)}, nil
-	}}}
+	return []health.Alarm{alarmLimited.Alarm(textLimited.Text(count, senders))}
 }

@@ -16,7 +16,7 @@ import (
 	"muster/internal/model/botapi"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -29,9 +29,10 @@ const (
 )
 
 var (
-	alarmRefused = monitor.DeclareAlarm("webhook-refused", monitor.Warning,
-		"The last three or more requests of an incoming webhook or a bot were refused, so its messages are not delivered.",
-		"Read the last error in `muster webhook list` or `muster bot list`. The alarm clears with an accepted message, on revocation, or after 24 hours without requests.")
+	alarmRefused = health.DeclareAlarm(health.Condition{Name: "webhook-refused", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Messages from a webhook or bot are repeatedly rejected", Page: "features/webhook",
+		Effect: "The last three or more requests of an incoming webhook or a bot were refused, so its messages are not delivered.",
+		Remedy: "Read the last error in `muster webhook list` or `muster bot list`. The alarm clears with an accepted message, on revocation, or after 24 hours without requests."})
 	textRefused = phrase.New("alarm.webhook-refused", "webhooks or bots whose messages keep being refused: %d, including %s (%s); see muster webhook list and muster bot list")
 )
 
@@ -133,8 +134,8 @@ func failing(c *state.Credential) bool {
 	return c.Usage.GetRefusals() >= alarmRefusals && refusedRecently(c)
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	return slices.Concat(f.refusalAlarms(), f.lossAlarms(), f.bounceAlarms())
 }
 
@@ -150,13 +151,13 @@ func (f *Feature) troubled() []*state.Credential {
 	return slices.Clone(u.failing)
 }
 
-func (f *Feature) refusalAlarms() []monitor.Alarm {
+func (f *Feature) refusalAlarms() []health.Alarm {
 	all := slices.DeleteFunc(f.troubled(), func(c *state.Credential) bool { return !failing(c) })
 	if len(all) == 0 {
 		return nil
 	}
 	first := all[0]
-	return []monitor.Alarm{{Name: alarmRefused, Severity: monitor.Warning, Reason: textRefused.Text(len(all), cmp.Or(first.Name, first.Account), first.Usage.Error)}}
+	return []health.Alarm{alarmRefused.Alarm(textRefused.Text(len(all), cmp.Or(first.Name, first.Account), first.Usage.Error))}
 }
 
 // Metrics implements metric.Source.

@@ -24,7 +24,7 @@ import (
 	"muster/internal/outside"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 )
 
@@ -38,12 +38,14 @@ var (
 )
 
 var (
-	alarmLag = monitor.DeclareAlarm("missed-email-lag", monitor.Warning,
-		"Emails about missed messages are more than an hour late. None is lost, and later messages are combined with them.",
-		"Check the mail server with `muster test alarm mail`. If it works and allows more, raise `chat.email_rate`.")
-	alarmRefused = monitor.DeclareAlarm("missed-email-refused", monitor.Warning,
-		"The mail server has refused ten emails about missed messages in a row. Each is tried again after an hour.",
-		"Allow the nodes, or `notify.mail_user`, to send to all users.")
+	alarmLag = health.DeclareAlarm(health.Condition{Name: "missed-email-lag", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Emails about missed messages are late", Page: "integrations/missed-email", System: "missed-email", Action: "alarm.test channel=mail",
+		Effect: "Emails about missed messages are more than an hour late. None is lost, and later messages are combined with them.",
+		Remedy: "Test the mail server. If it works and allows more, raise `chat.email_rate`."})
+	alarmRefused = health.DeclareAlarm(health.Condition{Name: "missed-email-refused", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Emails about missed messages are refused", Page: "integrations/missed-email", System: "missed-email",
+		Effect: "The mail server has refused ten emails about missed messages in a row. Each is tried again after an hour.",
+		Remedy: "Allow the nodes, or `notify.mail_user`, to send to all users."})
 
 	reasonLag     = phrase.New("alarm.missed-email-lag.reason", "emails about missed messages are more than an hour late; check the mail server and chat.email_rate")
 	reasonRefused = phrase.New("alarm.missed-email-refused.reason", "the mail server refuses the emails about missed messages: %s")
@@ -91,8 +93,8 @@ type Feature struct {
 }
 
 var (
-	_ monitor.Reporter = (*Feature)(nil)
-	_ metric.Source    = (*Feature)(nil)
+	_ health.Reporter = (*Feature)(nil)
+	_ metric.Source   = (*Feature)(nil)
 )
 
 // New returns the feature.
@@ -123,13 +125,13 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	return nil
 }
 
-// Alarms implements monitor.Reporter. The job's own alarm covers a mail server that is unreachable or not configured.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter. The job's own alarm covers a mail server that is unreachable or not configured.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	if f.late.Load() {
-		all = append(all, monitor.Alarm{Name: alarmLag, Severity: monitor.Warning, Reason: reasonLag.Text()})
+		all = append(all, alarmLag.Alarm(reasonLag.Text()))
 	}
 	if reply := f.refusal.Load(); reply != nil {
-		all = append(all, monitor.Alarm{Name: alarmRefused, Severity: monitor.Warning, Reason: reasonRefused.Text(*reply)})
+		all = append(all, alarmRefused.Alarm(reasonRefused.Text(*reply)))
 	}
 	return all
 }

@@ -12,13 +12,14 @@ import (
 	"muster/internal/jid"
 	"muster/internal/outside"
 	"muster/internal/process/pause"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/stanza"
 )
 
-var alarmFailed = monitor.DeclareAlarm("push-failed", monitor.Warning,
-	"A push gateway's domain is not allowed by `push.gateways` or the federation policy, or the gateway has accepted no notification for 10 minutes. Clients that use the gateway get no push notifications, but stay registered.",
-	"Add the gateway's domain to `push.gateways`, and diagnose with `muster test federation DOMAIN`.")
+var alarmFailed = health.DeclareAlarm(health.Condition{Name: "push-failed", Scope: health.Node, Severity: health.Warning,
+	Title: "Push notifications cannot be delivered", Page: "integrations/push", System: "push", Action: "push.status",
+	Effect: "A push gateway's domain is not allowed by `push.gateways` or the federation policy, or the gateway has accepted no notification for 10 minutes. Clients that use the gateway get no push notifications, but stay registered.",
+	Remedy: "Add the gateway's domain to `push.gateways`, and diagnose with `muster test federation DOMAIN`."})
 
 const (
 	maxGateways = 100              // that a node tracks: any user can register any domain
@@ -88,8 +89,8 @@ func (gs *gateways) use(domain string, blocked bool) *outside.System {
 	return g.system
 }
 
-// Alarms implements monitor.Reporter. All gateways share one alarm, so that users cannot raise any number of them.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter. All gateways share one alarm, so that users cannot raise any number of them.
+func (f *Feature) Alarms() []health.Alarm {
 	all := map[string]gateway{}
 	f.gateways.mu.Lock()
 	for domain, g := range f.gateways.all {
@@ -110,7 +111,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	if len(failing) > maxNamed {
 		failing = append(failing[:maxNamed], "…")
 	}
-	return []monitor.Alarm{{Name: alarmFailed, Severity: monitor.Warning, Reason: textPushFailed.Text(strings.Join(failing, ", "))}}
+	return []health.Alarm{alarmFailed.Alarm(textPushFailed.Text(strings.Join(failing, ", ")))}
 }
 
 // invalid are the conditions by which gateways reject a registration: its device token or its secret.

@@ -5,8 +5,8 @@ import (
 	"muster/monitor/health"
 )
 
-var ruleServices = health.Declare(health.Rule{Name: "push", Group: health.Integrations, Severity: health.Warning, Page: "integrations/push",
-	Passed: "The push service %s is allowed", Failed: "The push service %s is not allowed", Problem: "Some clients receive no push notifications."})
+var ruleServices = health.Declare(health.Condition{Name: "push", Group: health.Integrations, Severity: health.Warning, Page: "integrations/push",
+	Passed: "The push service %s is allowed", Title: "The push service %s is not allowed", Effect: "Some clients receive no push notifications."})
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {

@@ -6,10 +6,10 @@ import (
 	"muster/monitor/health"
 )
 
-var ruleThreshold = health.Declare(health.Rule{Name: "room-presence-threshold", Group: health.Users, Severity: health.Warning,
-	Passed: "Large MUC rooms broadcast only the presence of moderators", Failed: "MUC rooms broadcast the presence of up to %d occupants",
-	Problem: "Every join is sent to every occupant, so a large room fills slowly and causes heavy traffic.",
-	Fix:     "Run muster settings set rooms.presence_threshold 1000."})
+var ruleThreshold = health.Declare(health.Condition{Name: "room-presence-threshold", Group: health.Users, Severity: health.Warning,
+	Passed: "Large MUC rooms broadcast only the presence of moderators", Title: "MUC rooms broadcast the presence of up to %d occupants",
+	Effect: "Every join is sent to every occupant, so a large room fills slowly and causes heavy traffic.",
+	Remedy: "Run muster settings set rooms.presence_threshold 1000."})
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {

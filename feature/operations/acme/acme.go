@@ -20,7 +20,6 @@ import (
 	"muster/internal/operation"
 	"muster/internal/outside"
 	"muster/internal/process/metric"
-	"muster/monitor"
 	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
@@ -62,7 +61,7 @@ type Feature struct {
 
 var (
 	_ operation.Declarer = (*Feature)(nil)
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ health.Checker     = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 )

@@ -1,7 +1,6 @@
 package acme
 
 import (
-	"context"
 	"crypto/x509"
 	"time"
 
@@ -9,23 +8,21 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
 var (
-	alarmFailed = monitor.DeclareAlarm("acme-failed", monitor.Warning,
-		"The ACME certificate cannot be ordered or renewed. The current certificate stays in use until it expires.",
-		"See the cause with `muster status acme`, fix it, and run `muster acme renew`.")
-	alarmListen = monitor.DeclareAlarm("acme-listen", monitor.Warning,
-		"This node cannot open its listener for ACME HTTP-01 challenges, so validations that reach it fail.",
-		"Free the port, grant `CAP_NET_BIND_SERVICE`, or change `acme.listen`. The node retries every few seconds.")
+	alarmFailed = health.DeclareAlarm(health.Condition{Name: "acme-failed", Scope: health.Cluster, Severity: health.Warning,
+		Title: "The ACME certificate cannot be ordered", Page: "integrations/acme", Action: "acme.renew",
+		Effect: "The ACME certificate cannot be ordered or renewed. The current certificate stays in use until it expires.",
+		Remedy: "Fix the reported cause, and order the certificate again."})
+	alarmListen = health.DeclareAlarm(health.Condition{Name: "acme-listen", Scope: health.Node, Severity: health.Warning, Separate: true,
+		Title: "The ACME challenge listener is not open", Page: "integrations/acme",
+		Effect: "This node cannot open its listener for ACME HTTP-01 challenges, so validations that reach it fail.",
+		Remedy: "Free the port, grant `CAP_NET_BIND_SERVICE`, or change `acme.listen`. The node retries every few seconds."})
 
-	connectionCheck = health.DeclareConnection(health.Connection{Name: "acme", Title: "ACME", Severity: health.Warning, Role: operation.HelpDesk,
+	connectionCheck = health.Declare(health.Condition{Name: "acme", Title: "ACME", Severity: health.Warning,
 		Effect: "The next renewal of the server certificate may fail."})
-	ruleRenewal = health.Declare(health.Rule{Name: "acme-renewal", Group: health.Certificates, Severity: health.Warning, Page: "integrations/acme",
-		Passed: "No ACME order is failing", Failed: "The ACME certificate cannot be ordered",
-		Problem: "Clients cannot connect once the current certificate expires.", Fix: "Fix the cause, then run muster acme renew."})
 )
 
 // problem returns why a certificate that is due has not been obtained; "" if none is due, or the first attempt is running.
@@ -64,16 +61,16 @@ func (f *Feature) RenewsInTime(leaf *x509.Certificate) bool {
 	return time.Since(due) < leaf.NotAfter.Sub(due)/4
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	if !f.enabled() {
 		return nil
 	}
 	if problem := f.currentProblem(); problem != "" {
-		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Reason: reasonFailed.Text(problem)})
+		all = append(all, alarmFailed.Alarm(reasonFailed.Text(problem)))
 	}
 	if _, problem := f.responder.status(); problem != "" {
-		all = append(all, monitor.Alarm{Name: alarmListen, Severity: monitor.Warning, Reason: problem})
+		all = append(all, alarmListen.Alarm(problem))
 	}
 	return all
 }
@@ -83,10 +80,7 @@ func (f *Feature) Checks() []health.Check {
 	if !f.enabled() {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{}), {Name: "acme-renewal", Run: func(context.Context) ([]health.Result, error) {
-		problem := f.currentProblem()
-		return []health.Result{ruleRenewal.Result(problem == "").Because(problem).Explaining(alarmFailed)}, nil
-	}}}
+	return []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.test, operation.None{})}
 }
 
 // Metrics implements metric.Source.

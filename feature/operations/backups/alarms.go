@@ -2,50 +2,63 @@ package backups
 
 import (
 	"muster/internal/phrase"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // The alarms of this package.
 var (
-	alarmFailed = monitor.DeclareAlarm("backup-failed", monitor.Warning,
-		"Writing a backup to the backup directory or remote destination failed, or deleting old backups there failed. A failed scheduled backup is retried after 2 minutes, then at growing intervals of up to an hour.",
-		"Find the cause with `muster test backup` and fix it. Then create a backup with `muster backup write`.")
-	alarmIncomplete = monitor.DeclareAlarm("backup-incomplete", monitor.Warning,
-		"Some uploaded files are missing from the latest backup because no node could supply them. The rest of the backup can be restored.",
-		"Start the nodes that are down, or delete files that are lost, and back up again.")
-	alarmFilesBehind = monitor.DeclareAlarm("backup-files-behind", monitor.Warning,
-		"An uploaded file has waited for more than an hour for its copy to the backup location. Messages and settings are still archived.",
-		"Compare the bandwidth to the backup location with the volume of uploads, and run `muster test backup`.")
-	alarmLogBehind = monitor.DeclareAlarm("backup-log-behind", monitor.Warning,
-		"Continuous backup (log archiving) is behind by more than twice `backup.log_interval`, or this node cannot read the archived log. Service continues, but recent changes may not be restorable from backup.",
-		"Diagnose with `muster test backup` on the node that reports the alarm. Archiving resumes automatically.")
-	alarmLogGap = monitor.DeclareAlarm("backup-log-gap", monitor.Warning,
-		"Continuous backup (log archiving) missed some changes, so point-in-time restore is not possible for that period. A new full backup starts automatically. The alarm clears after 24 hours, provided that the new backup is complete.",
-		"Run `muster backup list` to see which periods can be restored.")
-	alarmDamaged = monitor.DeclareAlarm("backup-damaged", monitor.Warning,
-		"The inspection of the repository, a scheduled verification or `muster backup check` found a missing or damaged full backup, SSTable, log segment or uploaded file. If the latest backup or its archived log is affected, a new full backup starts automatically.",
-		"Check the backup storage. Replace the damaged file from a copy, or run `muster backup delete` once a later full backup is complete.")
-	alarmLost = monitor.DeclareAlarm("backup-lost", monitor.Warning,
-		"A scheduled backup within the retention period is in the repository's catalog, but its file is missing. Part of that period may not be restorable.",
-		"Copy the file back, and check lifecycle rules and cleanup scripts. To accept the loss, run `muster backup delete NAME`.")
-	alarmMissing = monitor.DeclareAlarm("backup-repository-missing", monitor.Warning,
-		"The backup location lacks the repository that the cluster stored there, for example because a mount is missing or the directory was deleted. This node stores no scheduled backups there.",
-		"Mount the storage; backups resume automatically. If the repository is lost or was replaced on purpose, run `muster backup init` on this node.")
-	alarmRepaired = monitor.DeclareAlarm("backup-repaired", monitor.Warning,
-		"A full backup found shared files missing or damaged, and stored them again from the running node. The alarm clears after 24 hours.",
-		"Check the backup storage, its lifecycle rules and cleanup scripts. `backup-damaged` reports any backup that is still affected.")
-	alarmUnlocked = monitor.DeclareAlarm("backup-unlocked", monitor.Warning,
-		"The S3 bucket has Object Lock, and the server refused to extend the lock of the shared files that the latest backup reuses. The backup restores, but these files may lose their lock before it does.",
-		"Grant the access key `s3:GetObjectRetention` and `s3:PutObjectRetention`. The next full backup clears the alarm.")
-	alarmSpace = monitor.DeclareAlarm("backup-space", monitor.Warning,
-		"The volume of the backup directory has too little space for the next full backup, or for the next three if they are manual ones that never expire.",
-		"`muster backup list` says why each kind of backup is retained. Delete manual backups with `muster backup delete`, lower `backup.retention` for scheduled ones, or enlarge the volume.")
-	alarmStale = monitor.DeclareAlarm("backup-stale", monitor.Warning,
-		"Backups have stopped: the latest restore point is older than the schedule allows, for example because the only node with a schedule is down or was removed, or the enabled `muster-backup.timer` has written no backup for 36 hours.",
-		"Check `muster job list` and `muster backup list`. Set `backup.daily` for the cluster, so that any node can continue. For the timer, see `journalctl -u muster-backup`.")
-	alarmUnconfirmed = monitor.DeclareAlarm("restore-unconfirmed", monitor.Warning,
-		"The cluster was restored from a backup. Until you confirm the restore, the cluster sends nothing to federated servers or peer clusters, and no push notifications or email to users. It does not delete S3 objects, copy files to SFTP, write to CUCM or run scheduled backups.",
-		"If this cluster replaces the original cluster, run `muster backup confirm-restore`. Do not confirm a trial restore.")
+	alarmFailed = health.DeclareAlarm(health.Condition{Name: "backup-failed", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "Backup failed", Page: "backups", System: "backup", Action: "backup.test",
+		Effect: "Writing a backup to the backup directory or remote destination failed, or deleting old backups there failed. A failed scheduled backup is retried after 2 minutes, then at growing intervals of up to an hour.",
+		Remedy: "Test the backup location and fix the cause. Then create a backup with `muster backup write`."})
+	alarmIncomplete = health.DeclareAlarm(health.Condition{Name: "backup-incomplete", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "The backup lacks uploaded files", Page: "backups", System: "backup",
+		Effect: "Some uploaded files are missing from the latest backup because no node could supply them. The rest of the backup can be restored.",
+		Remedy: "Start the nodes that are down, or delete files that are lost, and back up again."})
+	alarmFilesBehind = health.DeclareAlarm(health.Condition{Name: "backup-files-behind", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "The backup of uploaded files is behind", Page: "backups", System: "backup", Action: "backup.test",
+		Effect: "An uploaded file has waited for more than an hour for its copy to the backup location. Messages and settings are still archived.",
+		Remedy: "Compare the bandwidth to the backup location with the volume of uploads, and test the location."})
+	alarmLogBehind = health.DeclareAlarm(health.Condition{Name: "backup-log-behind", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "Continuous backup (log archiving) is behind", Page: "backups", System: "backup", Action: "backup.test",
+		Effect: "Continuous backup (log archiving) is behind by more than twice `backup.log_interval`, or this node cannot read the archived log. Service continues, but recent changes may not be restorable from backup.",
+		Remedy: "Test the backup location from the affected node. Archiving resumes automatically."})
+	alarmLogGap = health.DeclareAlarm(health.Condition{Name: "backup-log-gap", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "Point-in-time restore is unavailable for a period", Page: "backups", System: "backup",
+		Effect: "Continuous backup (log archiving) missed some changes, so point-in-time restore is not possible for that period. A new full backup starts automatically. The alarm clears after 24 hours, provided that the new backup is complete.",
+		Remedy: "Run `muster backup list` to see which periods can be restored."})
+	alarmDamaged = health.DeclareAlarm(health.Condition{Name: "backup-damaged", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "A stored backup is damaged", Page: "backups", System: "backup",
+		Effect: "The inspection of the repository, a scheduled verification or `muster backup check` found a missing or damaged full backup, SSTable, log segment or uploaded file. If the latest backup or its archived log is affected, a new full backup starts automatically.",
+		Remedy: "Check the backup storage. Replace the damaged file from a copy, or run `muster backup delete` once a later full backup is complete."})
+	alarmLost = health.DeclareAlarm(health.Condition{Name: "backup-lost", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "Stored backups are missing", Page: "backups", System: "backup",
+		Effect: "A scheduled backup within the retention period is in the repository's catalog, but its file is missing. Part of that period may not be restorable.",
+		Remedy: "Copy the file back, and check lifecycle rules and cleanup scripts. To accept the loss, run `muster backup delete NAME`."})
+	alarmMissing = health.DeclareAlarm(health.Condition{Name: "backup-repository-missing", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "The backup repository is missing", Page: "backups", System: "backup", Action: "backup.test",
+		Effect: "The backup location lacks the repository that the cluster stored there, for example because a mount is missing or the directory was deleted. This node stores no scheduled backups there.",
+		Remedy: "Mount the storage; backups resume automatically. If the repository is lost or was replaced on purpose, run `muster backup init` on this node."})
+	alarmRepaired = health.DeclareAlarm(health.Condition{Name: "backup-repaired", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "Damaged backup files were replaced", Page: "backups", System: "backup",
+		Effect: "A full backup found shared files missing or damaged, and stored them again from the running node. The alarm clears after 24 hours.",
+		Remedy: "Check the backup storage, its lifecycle rules and cleanup scripts. `backup-damaged` reports any backup that is still affected."})
+	alarmUnlocked = health.DeclareAlarm(health.Condition{Name: "backup-unlocked", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "Object Lock may not cover the latest backup", Page: "backups", System: "backup",
+		Effect: "The S3 bucket has Object Lock, and the server refused to extend the lock of the shared files that the latest backup reuses. The backup restores, but these files may lose their lock before it does.",
+		Remedy: "Grant the access key `s3:GetObjectRetention` and `s3:PutObjectRetention`. The next full backup clears the alarm."})
+	alarmSpace = health.DeclareAlarm(health.Condition{Name: "backup-space", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
+		Title: "The backup volume is almost full", Page: "backups", System: "backup",
+		Effect: "The volume of the backup directory has too little space for the next full backup, or for the next three if they are manual ones that never expire.",
+		Remedy: "`muster backup list` says why each kind of backup is retained. Delete manual backups with `muster backup delete`, lower `backup.retention` for scheduled ones, or enlarge the volume."})
+	alarmStale = health.DeclareAlarm(health.Condition{Name: "backup-stale", Scope: health.Cluster, Severity: health.Warning, Checklist: "backups",
+		Title: "Backups are not current", Passed: "The backups in %s are current", Group: health.Data, Page: "backups", System: "backup",
+		Effect: "Backups have stopped: the latest restore point is older than the schedule allows, for example because the only node with a schedule is down or was removed, or the enabled `muster-backup.timer` has written no backup for 36 hours.",
+		Remedy: "Check `muster job list` and `muster backup list`. Set `backup.daily` for the cluster, so that any node can continue. For the timer, see `journalctl -u muster-backup`."})
+	alarmUnconfirmed = health.DeclareAlarm(health.Condition{Name: "restore-unconfirmed", Scope: health.Cluster, Severity: health.Warning, Checklist: "backups",
+		Title: "The restore from backup has not been confirmed", Page: "backups", Action: "backup.confirm-restore",
+		Effect: "The cluster was restored from a backup. Until you confirm the restore, the cluster sends nothing to federated servers or peer clusters, and no push notifications or email to users. It does not delete S3 objects, copy files to SFTP, write to CUCM or run scheduled backups.",
+		Remedy: "If this cluster replaces the original cluster, confirm the restore. Do not confirm a trial restore."})
 )
 
 // Their reasons.

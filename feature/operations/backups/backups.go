@@ -32,7 +32,7 @@ import (
 	"muster/internal/process/panics"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -107,7 +107,7 @@ type Feature struct {
 	checks map[string]checked
 	handed []backupfile.File // the latest last
 	busy   bool              // a check is going on
-	failed *monitor.Alarm    // the latest backup was not written
+	failed *health.Alarm     // the latest backup was not written
 
 	failedKind backupfile.Kind // of that backup
 	lastSecond int64           // in the name of this node's latest backup
@@ -115,7 +115,7 @@ type Feature struct {
 	activity   activity
 	expiry     expiryState
 
-	receipts, space, stray, timer []monitor.Alarm // see the files of these names
+	receipts, space, stray, timer []health.Alarm // see the files of these names
 
 	unreadable int64     // uploaded files that the latest backup with files lacks
 	incomplete time.Time // since when
@@ -127,7 +127,7 @@ type Feature struct {
 }
 
 var (
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 )
 
@@ -176,8 +176,8 @@ func (f *Feature) FilesBackedUp(unreadable int64) {
 	f.unreadable, f.incomplete = unreadable, time.Now()
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	all, unarchived := slices.Concat(f.restoreAlarms(), f.logAlarms(), f.damageAlarms(), f.missingAlarms(), f.lastInspection().lost, f.receiptAlarms()), f.unarchivedFiles()
 	all = append(all, f.staleAlarms(all)...)
 	f.mu.Lock()
@@ -187,8 +187,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 		all = append(all, *failed)
 	}
 	if lacking := max(f.unreadable, unarchived); lacking > 0 {
-		all = append(all, monitor.Alarm{Name: alarmIncomplete, Severity: monitor.Warning, Since: f.incomplete,
-			Reason: reasonIncomplete.Text(lacking)})
+		all = append(all, alarmIncomplete.AlarmSince(f.incomplete, reasonIncomplete.Text(lacking)))
 	}
 	return all
 }

@@ -29,7 +29,7 @@ type evidence struct {
 }
 
 // Unfinished returns what the installation checklist lacks: "" if backups are scheduled and current,
-// every scheduled node answers without a backup alarm, a stored backup has passed verification, and one is off the data disk.
+// every scheduled node answers, a stored backup has passed verification, and one is off the data disk.
 func (f *Feature) Unfinished(ctx context.Context) (problem string, err error) {
 	switch {
 	case len(state.Scheduled(f.r.State())) == 0:
@@ -74,9 +74,7 @@ func (f *Feature) answerVerified(rpc.None) *evidence {
 		return nil
 	}
 	var e evidence
-	if alarms := f.Alarms(); len(alarms) > 0 {
-		e.Problem = alarms[0].Reason
-	} else if files, err := f.lastListed(); err != nil {
+	if files, err := f.lastListed(); err != nil {
 		e.Problem = fault.Explain(err)
 	} else {
 		e.Verified = f.anyVerified(files)

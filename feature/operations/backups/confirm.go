@@ -10,7 +10,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/operation"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // guarded reports whether this cluster must leave existing backups alone. Until its first start is committed,
@@ -38,12 +38,11 @@ func (f *Feature) confirmRestore(ctx context.Context, _ *operation.None) (*backu
 	return &backupsapi.Done{Text: text}, nil
 }
 
-func (f *Feature) restoreAlarms() []monitor.Alarm {
+func (f *Feature) restoreAlarms() []health.Alarm {
 	info := restore.Get(f.r.State())
 	if len(info.Sources) == 0 || info.Confirmed {
 		return nil
 	}
 	from := info.Sources[len(info.Sources)-1]
-	return []monitor.Alarm{{Name: alarmUnconfirmed, Severity: monitor.Warning, Since: info.Restored,
-		Reason: reasonUnconfirmed.Text(from.Name, from.Taken.Format(time.RFC3339))}}
+	return []health.Alarm{alarmUnconfirmed.AlarmSince(info.Restored, reasonUnconfirmed.Text(from.Name, from.Taken.Format(time.RFC3339)))}
 }

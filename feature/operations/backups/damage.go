@@ -14,7 +14,7 @@ import (
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/internal/storage/smallfile"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 )
 
@@ -116,12 +116,12 @@ func (f *Feature) knownDamage() map[string]backupstore.Damage {
 	return damaged
 }
 
-func (f *Feature) damageAlarms() []monitor.Alarm {
+func (f *Feature) damageAlarms() []health.Alarm {
 	damaged := f.knownDamage()
 	if len(damaged) == 0 {
 		return nil
 	}
 	name := slices.Max(slices.Collect(maps.Keys(damaged)))
 	d := damaged[name]
-	return []monitor.Alarm{{Name: alarmDamaged, Severity: monitor.Warning, Since: d.Found, Reason: reasonDamaged.Text(name, f.location(), d.Problem)}}
+	return []health.Alarm{alarmDamaged.AlarmSince(d.Found, reasonDamaged.Text(name, f.location(), d.Problem))}
 }

@@ -13,7 +13,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/jobs"
 )
 
@@ -23,9 +23,9 @@ const expireEvery = time.Hour
 // expiryState is the state of expiry on this node. Feature.mu guards it.
 type expiryState struct {
 	ran     time.Time
-	pending bool           // a backup was written since
-	locked  int            // objects that the latest expiry could not delete yet
-	failed  *monitor.Alarm // of the latest expiry
+	pending bool          // a backup was written since
+	locked  int           // objects that the latest expiry could not delete yet
+	failed  *health.Alarm // of the latest expiry
 }
 
 // planner decides what to delete from a repository.
@@ -93,7 +93,7 @@ func (f *Feature) noteExpiry(ctx context.Context, out backupstore.Outcome, err e
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.expiry, f.archive.stale = (expiryState{ran: time.Now(), locked: out.Locked}), true; err != nil {
-		f.expiry.failed = &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(), Reason: reasonNotPruned.Text(f.location(), fault.Explain(err))}
+		f.expiry.failed = new(alarmFailed.AlarmSince(time.Now(), reasonNotPruned.Text(f.location(), fault.Explain(err))))
 	}
 }
 

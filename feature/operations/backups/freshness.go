@@ -10,7 +10,6 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/process/metric"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -99,9 +98,9 @@ func (f *Feature) problem(s freshness) string {
 	return textLastMoment.Text(s.restorable.UTC().Format(time.RFC3339))
 }
 
-func (f *Feature) missingAlarms() []monitor.Alarm {
+func (f *Feature) missingAlarms() []health.Alarm {
 	if s := f.r.Jobs().Status(jobRepository); isMissing(s.Failure()) {
-		return []monitor.Alarm{{Name: alarmMissing, Severity: monitor.Warning, Since: s.FailingSince, Reason: fault.Explain(s.Failure())}}
+		return []health.Alarm{alarmMissing.AlarmSince(s.FailingSince, fault.Explain(s.Failure()))}
 	}
 
 	f.mu.Lock()
@@ -110,7 +109,7 @@ func (f *Feature) missingAlarms() []monitor.Alarm {
 }
 
 // staleAlarms raises backup-stale, unless one of this node's other alarms already says that backups have stopped.
-func (f *Feature) staleAlarms(others []monitor.Alarm) []monitor.Alarm {
+func (f *Feature) staleAlarms(others []health.Alarm) []health.Alarm {
 	s, expected := f.freshness()
 	stale, delay := expected && f.overdue(s), min(f.allowedLag(), maxStaleDelay)
 	if s.restorable.IsZero() && s.stopped == "" {
@@ -124,10 +123,10 @@ func (f *Feature) staleAlarms(others []monitor.Alarm) []monitor.Alarm {
 	}
 	since := f.staleSince
 	f.mu.Unlock()
-	if !stale || time.Since(since) < delay || slices.ContainsFunc(others, func(a monitor.Alarm) bool { return a.Name == alarmLogBehind || a.Name == alarmMissing }) {
+	if !stale || time.Since(since) < delay || slices.ContainsFunc(others, func(a health.Alarm) bool { return a.Is(alarmLogBehind) || a.Is(alarmMissing) }) {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmStale, Severity: monitor.Warning, Since: since, Reason: reasonStale.Text(s.location, f.problem(s))}}
+	return []health.Alarm{alarmStale.AlarmSince(since, reasonStale.Text(s.location, f.problem(s)))}
 }
 
 func (f *Feature) freshnessMetrics() []metric.Sample {
@@ -138,10 +137,6 @@ func (f *Feature) freshnessMetrics() []metric.Sample {
 	return []metric.Sample{metric.Gauge("muster_backup_restorable_timestamp_seconds", "Unix time of the last moment that scheduled backups can restore. 0: no full backup is complete yet.", float64(max(s.restorable.Unix(), 0)))}
 }
 
-var ruleRestorable = health.Declare(health.Rule{Name: "backup-log", Group: health.Data, Severity: health.Warning, Page: "backups",
-	Passed: "The backups in %s are current", Failed: "The backups in %s are not current",
-	Problem: "Recent changes would be lost with the cluster.", Fix: "Run muster test backup, and check muster backup list for a complete full backup."})
-
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {
 	return []health.Check{{Name: "backups", Run: func(context.Context) ([]health.Result, error) {
@@ -150,6 +145,6 @@ func (f *Feature) Checks() []health.Check {
 			return nil, nil
 		}
 		problem := f.problem(s)
-		return []health.Result{ruleRestorable.Result(problem == "", s.location).Because(problem).Explaining(alarmStale, alarmMissing)}, nil
+		return []health.Result{alarmStale.Result(problem == "", s.location).Because(reasonStale.Text(s.location, problem))}, nil
 	}}, {Name: "backups-off-disk", Run: f.checkOffDisk}}
 }

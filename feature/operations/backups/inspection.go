@@ -11,7 +11,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/jobs"
 )
 
@@ -32,7 +32,7 @@ type inspection struct {
 	backupstore.Findings
 	recorded backupstore.Verification // in the repository
 	latest   backupfile.File
-	lost     []monitor.Alarm // about scheduled backups whose file is gone
+	lost     []health.Alarm // about scheduled backups whose file is gone
 }
 
 // lastInspection is zero unless this node has inspected its present repository.
@@ -173,7 +173,7 @@ func (f *Feature) survey(ctx context.Context, repo repository, in *inspection) (
 
 // lostBackups returns the alarm about vanished backups. A new full backup makes the backups current again, so nothing
 // else would report them.
-func (f *Feature) lostBackups(ctx context.Context, repo repository, c backupstore.Catalog, before []monitor.Alarm) ([]monitor.Alarm, error) {
+func (f *Feature) lostBackups(ctx context.Context, repo repository, c backupstore.Catalog, before []health.Alarm) ([]health.Alarm, error) {
 	if !f.usesIDs() { // an earlier release expires backups without their records
 		return nil, nil
 	}
@@ -186,14 +186,14 @@ func (f *Feature) lostBackups(ctx context.Context, repo repository, c backupstor
 }
 
 // continued returns a warning that keeps the start time of its predecessor, if there is one.
-func continued(before []monitor.Alarm, name, reason string) []monitor.Alarm {
-	a := monitor.Alarm{Name: name, Severity: monitor.Warning, Since: time.Now(), Reason: reason}
+func continued(before []health.Alarm, c health.Condition, reason string) []health.Alarm {
+	a := c.AlarmSince(time.Now(), reason)
 	for _, earlier := range before {
-		if earlier.Name == name {
+		if earlier.Is(c) {
 			a.Since = earlier.Since
 		}
 	}
-	return []monitor.Alarm{a}
+	return []health.Alarm{a}
 }
 
 // latestOwn returns this cluster's latest backup; zero if there is none.

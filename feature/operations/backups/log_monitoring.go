@@ -6,7 +6,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/process/metric"
 	"muster/internal/storage/backupstore"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 const (
@@ -35,13 +35,13 @@ func (s logState) lagCause() string {
 	return textLogSlow.Text()
 }
 
-func (f *Feature) logAlarms() (all []monitor.Alarm) {
+func (f *Feature) logAlarms() (all []health.Alarm) {
 	state := f.logState()
 	if state.since.IsZero() {
 		return nil
 	}
-	raise := func(name string, since time.Time, reason string) {
-		all = append(all, monitor.Alarm{Name: name, Severity: monitor.Warning, Since: since, Reason: reason})
+	raise := func(c health.Condition, since time.Time, reason string) {
+		all = append(all, c.AlarmSince(since, reason))
 	}
 	status, archived := f.host.Archiver().Status(), state.since
 	if !status.Head.Written.IsZero() {
@@ -63,10 +63,10 @@ func (f *Feature) logAlarms() (all []monitor.Alarm) {
 func (f *Feature) failures() (all []string) {
 	err := f.logState().err
 	for _, a := range f.Alarms() {
-		if a.Name == alarmLogBehind {
+		if a.Is(alarmLogBehind) {
 			err = nil
 		}
-		if a.Name != alarmUnconfirmed && a.Name != alarmMissing { // the listing reports the latter
+		if !a.Is(alarmUnconfirmed) && !a.Is(alarmMissing) { // the listing reports the latter
 			all = append(all, a.Reason)
 		}
 	}

@@ -14,12 +14,12 @@ import (
 	"muster/monitor/health"
 )
 
-var ruleOffDisk = health.Declare(health.Rule{
+var ruleOffDisk = health.Declare(health.Condition{
 	Name: "backup-off-disk", Group: health.Data, Severity: health.Warning, Page: "backups",
-	Passed:  "A recent backup is stored outside the data disk",
-	Failed:  "No recent backup is stored outside the data disk",
-	Problem: "All users, messages and files would be lost with the nodes' disks.",
-	Fix: "Set backup.folder to a remote mount, or backup.destination, and run muster secret set backup-passphrase. " +
+	Passed: "A recent backup is stored outside the data disk",
+	Title:  "No recent backup is stored outside the data disk",
+	Effect: "All users, messages and files would be lost with the nodes' disks.",
+	Remedy: "Set backup.folder to a remote mount, or backup.destination, and run muster secret set backup-passphrase. " +
 		"If you back up in another way, run muster checklist dismiss backups.",
 })
 

@@ -5,7 +5,7 @@ import (
 
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // repairNotice is how long a repair is reported. Storage that has lost one file may lose others.
@@ -13,9 +13,9 @@ const repairNotice = 24 * time.Hour
 
 // noteReceipts takes the alarms of this cluster's stored backups from the catalog.
 func (f *Feature) noteReceipts(files []backupfile.File, catalog backupstore.Catalog) {
-	var alarms []monitor.Alarm
-	raise := func(name string, b backupfile.File, reason string) {
-		alarms = append(alarms, monitor.Alarm{Name: name, Severity: monitor.Warning, Since: b.Taken, Reason: reason})
+	var alarms []health.Alarm
+	raise := func(c health.Condition, b backupfile.File, reason string) {
+		alarms = append(alarms, c.AlarmSince(b.Taken, reason))
 	}
 
 	latest := f.latestOwn(files)
@@ -36,12 +36,12 @@ func (f *Feature) noteReceipts(files []backupfile.File, catalog backupstore.Cata
 
 // receiptAlarms returns those of noteReceipts. Only a node that inspects the repository learns that a later backup is
 // locked, so on the others that alarm ends like the notice of a repair.
-func (f *Feature) receiptAlarms() (all []monitor.Alarm) {
+func (f *Feature) receiptAlarms() (all []health.Alarm) {
 	inspects := !f.lastInspection().done.IsZero()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, a := range f.receipts {
-		lasting := inspects && a.Name == alarmUnlocked
+		lasting := inspects && a.Is(alarmUnlocked)
 		if lasting || time.Since(a.Since) < repairNotice {
 			all = append(all, a)
 		}

@@ -7,7 +7,7 @@ import (
 	"muster/feature/operations/backups/state"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 const (
@@ -32,7 +32,7 @@ func (f *Feature) noteSpace(files []backupfile.File, catalog backupstore.Catalog
 	reason := f.spaceShortage(files, catalog)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var alarms []monitor.Alarm
+	var alarms []health.Alarm
 	if reason != "" {
 		alarms = continued(f.space, alarmSpace, reason)
 	}

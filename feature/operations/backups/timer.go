@@ -7,7 +7,7 @@ import (
 
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // The packaged systemd timer runs outside the node, and may fail before it reaches it. The node looks for its results.
@@ -24,7 +24,7 @@ func (f *Feature) checkTimer(ctx context.Context) {
 
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	var alarms []monitor.Alarm
+	var alarms []health.Alarm
 	if overdue {
 		alarms = continued(f.timer, alarmStale, reasonTimer.Text(dir.Path, since.UTC().Format(time.RFC3339)))
 	}

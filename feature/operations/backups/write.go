@@ -11,7 +11,6 @@ import (
 	"muster/internal/process/pause"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/monitor"
 )
 
 // ErrWriting refuses a backup while another one is being written. A scheduled backup then waits for its next turn.
@@ -53,7 +52,7 @@ func (f *Feature) write(ctx context.Context, r backupstore.Record, passphrase st
 	if err == nil {
 		f.failed, f.succeeded, f.archive.stale, f.expiry.pending = nil, time.Now(), true, inRepository
 	} else if ctx.Err() == nil && !postponed {
-		f.failedKind, f.failed = r.Kind, &monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: time.Now(), Reason: reasonFailed.Text(where, fault.Explain(err))}
+		f.failedKind, f.failed = r.Kind, new(alarmFailed.AlarmSince(time.Now(), reasonFailed.Text(where, fault.Explain(err))))
 	}
 	f.mu.Unlock()
 	if err == nil && inRepository && !f.guarded() {

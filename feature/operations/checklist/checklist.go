@@ -26,7 +26,10 @@ const (
 	grace   = 200 * time.Millisecond // in which an item can still judge the answers that came in time
 )
 
-var textUnknown = phrase.New("checklist.unknown", "This item could not be checked: %s")
+var (
+	textUnknown = phrase.New("checklist.unknown", "This item could not be checked: %s")
+	textAlarm   = phrase.New("checklist.alarm", "The alarm %s is active: %s")
+)
 
 // Probe returns what an item still lacks, with the remedy; "" if it is done.
 type Probe func(ctx context.Context) (problem string, err error)
@@ -63,6 +66,7 @@ type Certificate struct {
 type Feature struct {
 	r       *router.Router
 	host    Host // nil without a node
+	alarms  *health.Alarms
 	sources Sources
 }
 
@@ -72,6 +76,7 @@ func New(s Sources) *Feature { return &Feature{sources: s} }
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r, f.host = reg.Router(), router.Part[Host](reg.Env())
+	f.alarms = router.Part[*health.Alarms](reg.Env())
 	return nil
 }
 
@@ -96,12 +101,26 @@ func (f *Feature) Checklist(ctx context.Context) []health.Item {
 	var running sync.WaitGroup
 	for i, s := range steps {
 		items[i] = health.Item{Name: s.name, State: health.ItemDismissed, Title: s.title, Page: s.page}
-		if !slices.Contains(skipped, s.name) {
+		switch problem := f.alarmAbout(s.name); {
+		case slices.Contains(skipped, s.name):
+		case problem != "":
+			items[i].State, items[i].Problem = health.ItemOpen, problem
+		default:
 			running.Go(func() { items[i].State, items[i].Problem = f.judge(ctx, s.probe) })
 		}
 	}
 	running.Wait()
 	return items
+}
+
+// alarmAbout returns the reason of an alarm that reopens an item; "" if none is active.
+func (f *Feature) alarmAbout(item string) string {
+	for _, a := range health.Distinct(f.alarms.Active()) {
+		if a.Condition().Checklist == item {
+			return textAlarm.Text(a.Name, a.Reason)
+		}
+	}
+	return ""
 }
 
 // Certificates checks the item of that name, even if it is dismissed, but not the host names, which a load balancer may

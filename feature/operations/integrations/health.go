@@ -7,14 +7,9 @@ import (
 	"muster/monitor/health"
 )
 
-var (
-	ruleServers = health.Declare(health.Rule{Name: "outside-system", Group: health.Integrations, Severity: health.Warning, Page: "integrations/outbound",
-		Passed: "%s: no server is failing", Failed: "%s: the server %s is failing on %s",
-		Problem: "Requests are retried, and other servers are used meanwhile.", Fix: "Correct the integration's settings or the remote system, and test the connection."})
-	ruleCredentials = health.Declare(health.Rule{Name: "outside-credentials", Group: health.Integrations, Severity: health.Critical, Page: "integrations/outbound",
-		Failed: "%s: the credentials were rejected", Problem: "To avoid an account lockout, no node uses these credentials for now.",
-		Fix: "Enter the correct credentials. If you fixed the account instead, run muster integration resume."})
-)
+var ruleServers = health.Declare(health.Condition{Name: "outside-system", Group: health.Integrations, Severity: health.Warning, Page: "integrations/outbound",
+	Passed: "%s: no server is failing", Title: "%s: the server %s is failing on %s",
+	Effect: "Requests are retried, and other servers are used meanwhile.", Remedy: "Correct the integration's settings or the remote system, and test the connection."})
 
 // Checks implements health.Checker. Each outside system has one result, from its real exchanges on all nodes.
 func (f *Feature) Checks() []health.Check {
@@ -26,7 +21,7 @@ func (f *Feature) Checks() []health.Check {
 		for i, row := range status.Servers {
 			r := ruleServers.Result(!row.failing(), row.System, row.Server, row.Node).Because(row.Problem)
 			if row.State == outside.Suspended {
-				r = ruleCredentials.Result(false, row.System).Because(row.Problem).Explaining(alarmRejected + row.System)
+				r = alarmRejected.Of(row.System).Result(false).Because(row.Problem)
 			}
 			if i == 0 || status.Servers[i-1].System != row.System {
 				all = append(all, r)

@@ -15,7 +15,7 @@ import (
 	"muster/internal/outside"
 	"muster/internal/process/metric"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 )
 
@@ -36,11 +36,12 @@ var (
 type Feature struct {
 	router *router.Router
 	hub    *outside.Hub
+	alarms *health.Alarms // nil without a node
 }
 
 var (
-	_ monitor.Reporter = (*Feature)(nil)
-	_ metric.Source    = (*Feature)(nil)
+	_ health.Reporter = (*Feature)(nil)
+	_ metric.Source   = (*Feature)(nil)
 )
 
 // New returns the feature.
@@ -53,6 +54,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.hub = reg.Env().Outside
 	f.router = reg.Router()
+	f.alarms = router.Part[*health.Alarms](reg.Env())
 	reg.OnCallNode(askStatus, f.answerStatus)
 	reg.OnCallNode(askResume, f.answerResume)
 	return nil

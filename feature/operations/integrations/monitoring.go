@@ -7,31 +7,31 @@ import (
 	"muster/internal/outside"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
-	alarmRejected = monitor.DeclareAlarm("credentials-rejected/SYSTEM", monitor.Critical,
-		"An outside system, such as CUCM, rejected Muster's credentials. To avoid an account lockout, no node retries the credentials until you change them or `outbound.credentials_pause` ends.",
-		"Set the correct credentials. If you fixed the account in the outside system instead, run `muster integration resume SYSTEM`.")
-	alarmStale = monitor.DeclareAlarm("no-recent-success/SYSTEM", monitor.Warning,
-		"Requests to the named outside system have not succeeded for longer than expected. Muster keeps the data it already has and retries.",
-		"See the last error with `muster status integration SYSTEM`.")
+	alarmRejected = health.DeclareAlarm(health.Condition{Name: "credentials-rejected/SYSTEM", Scope: health.Cluster, Severity: health.Critical,
+		Title: "%s rejected the credentials", Page: "integrations/outbound", System: "SYSTEM", Action: "integration.resume system=SYSTEM",
+		Effect: "An outside system, such as CUCM, rejected Muster's credentials. To avoid an account lockout, no node retries the credentials until you change them or `outbound.credentials_pause` ends.",
+		Remedy: "Set the correct credentials. If you fixed the account in the outside system instead, resume the attempts."})
+	alarmStale = health.DeclareAlarm(health.Condition{Name: "no-recent-success/SYSTEM", Scope: health.Cluster, Severity: health.Warning,
+		Title: "No recent request to %s has succeeded", Page: "integrations/outbound", System: "SYSTEM", Action: "integration.status system=SYSTEM",
+		Effect: "Requests to the named outside system have not succeeded for longer than expected. Muster keeps the data it already has and retries.",
+		Remedy: "Read the last error in the system's status, and fix its cause."})
 
 	textRejected = phrase.New("alarm.credentials-rejected.reason", "%s rejected the credentials: %s. To avoid an account lockout, they are not retried for now. Set the correct credentials, or fix the account and run muster integration resume %s")
 	textStale    = phrase.New("alarm.no-recent-success.reason", "no exchange with %s has succeeded since %s UTC: %s. Retrying; diagnose with %s")
 )
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	for _, s := range f.hub.Statuses() {
 		switch {
 		case s.State == outside.Suspended:
-			all = append(all, monitor.Alarm{Name: alarmRejected + s.Name, Severity: monitor.Critical, Since: s.Since,
-				Reason: textRejected.Text(s.Name, s.LastError, s.Name)})
+			all = append(all, alarmRejected.Of(s.Name).AlarmSince(s.Since, textRejected.Text(s.Name, s.LastError, s.Name)))
 		case s.State == outside.Stale && !s.OwnAlarm:
-			all = append(all, monitor.Alarm{Name: alarmStale + s.Name, Severity: monitor.Warning, Since: s.Since,
-				Reason: textStale.Text(s.Name, s.Since.UTC().Format(time.DateTime), cmp.Or(s.LastError, noResponse), cmp.Or(s.Test, "muster status integration "+s.Name))})
+			all = append(all, alarmStale.Of(s.Name).AlarmSince(s.Since, textStale.Text(s.Name, s.Since.UTC().Format(time.DateTime), cmp.Or(s.LastError, noResponse), cmp.Or(s.Test, "muster status integration "+s.Name))))
 		}
 	}
 	return all

@@ -24,6 +24,7 @@ var (
 	textNone    = phrase.New("integration.none", "No matching outside system is configured.")
 	textWorking = phrase.New("integration.working", "No server is failing.")
 	textFailing = phrase.New("integration.failing", "Needs attention: %s.")
+	textAlarms  = phrase.New("integration.alarms", "%s Active alarms: %s.")
 	textSilent  = phrase.New("integration.silent", "%s No response from these nodes: %s.")
 )
 
@@ -32,14 +33,21 @@ type Query struct {
 	System string `json:"system" label:"System" arg:"" optional:"" help:"Show only this system, such as ldap or cucm."`
 }
 
+func (q Query) selects(system string) bool {
+	return q.System == "" || strings.HasPrefix(system+"-", strings.ToLower(q.System)+"-")
+}
+
 // Status is the state of the outside systems across the cluster.
 type Status struct {
 	operation.Sentence
 	Servers []Server `json:"servers"`
+	Alarms  []string `json:"alarms,omitempty"` // names of the systems' active alarms
 }
 
 // IsFailing reports whether a server needs attention.
-func (s Status) IsFailing() bool { return slices.ContainsFunc(s.Servers, Server.failing) }
+func (s Status) IsFailing() bool {
+	return len(s.Alarms) > 0 || slices.ContainsFunc(s.Servers, Server.failing)
+}
 
 // Server is one server of a system, as one node sees it.
 type Server struct {
@@ -97,16 +105,34 @@ func (f *Feature) status(ctx context.Context, q *Query) (*Status, error) {
 	for _, report := range reports {
 		for _, row := range report.Value {
 			row.Node = report.Node.Name
-			if q.System == "" || strings.HasPrefix(row.System+"-", strings.ToLower(q.System)+"-") {
+			if q.selects(row.System) {
 				rows = append(rows, row)
 			}
 		}
 	}
+
 	out := summarize(rows)
+	out.Alarms = f.alarmsOf(q)
+	if len(out.Alarms) > 0 {
+		out.Text = textAlarms.Text(out.Text, strings.Join(out.Alarms, ", "))
+	}
 	if len(silent) > 0 {
 		out.Text = textSilent.Text(out.Text, strings.Join(silent, ", "))
 	}
 	return out, nil
+}
+
+// alarmsOf returns the names of the cluster's alarms about the selected systems.
+func (f *Feature) alarmsOf(q *Query) (names []string) {
+	if f.alarms == nil {
+		return nil
+	}
+	for _, a := range f.alarms.Active() {
+		if system := a.Condition().OutsideSystem(); system != "" && q.selects(system) {
+			names = append(names, a.Name)
+		}
+	}
+	return names
 }
 
 // summarize omits the nodes that have not used a system, unless no node has.

@@ -20,7 +20,7 @@ import (
 	"muster/internal/process/metric"
 	"muster/internal/process/panics"
 	"muster/internal/rpc"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -34,9 +34,10 @@ const (
 )
 
 var (
-	alarmFailed = monitor.DeclareAlarm("job-failed/JOB", monitor.Warning,
-		"A background job has been failing for five minutes, so its work is delayed. It is retried with a backoff.",
-		"See the error with `muster job list JOB`, and fix its cause. Report a panic as a bug, with the stack from the node's log.")
+	alarmFailed = health.DeclareAlarm(health.Condition{Name: "job-failed/JOB", Scope: health.Cluster, Severity: health.Warning,
+		Title: "Background job %s is failing", Passed: "No background job is failing", Group: health.Services, Page: "do/job.list", Action: "job.list job=JOB",
+		Effect: "The job's work is delayed. It is retried with a backoff, and raises the alarm after five minutes of failures.",
+		Remedy: "Read the job's error, and fix its cause. Report a panic as a bug, with the stack from the node's log."})
 
 	textFailed  = phrase.New("alarm.job-failed.reason", "background job %s is failing, so its work is delayed: %s. Retrying; check it with muster job list")
 	textWorking = phrase.New("job.working", "No job is failing.")
@@ -50,7 +51,7 @@ var (
 type Feature struct{ r *router.Router }
 
 var (
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 )
@@ -72,8 +73,8 @@ func (f *Feature) Operations() []operation.Operation {
 	}
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	for _, s := range f.r.Jobs().Statuses() {
 		if keys := slices.DeleteFunc(slices.Clone(s.FailingKeys), func(k jobs.Status) bool { return !alarming(k) }); len(keys) > 0 {
 			all = append(all, alarm(s.Name, keys[0].FailingSince, describeKeys(keys)))
@@ -90,8 +91,8 @@ func alarming(s jobs.Status) bool {
 	return !s.FailingSince.IsZero() && s.LastFailure.Sub(s.FailingSince) >= alarmAfter && (!s.OwnAlarm || panicked)
 }
 
-func alarm(job string, since time.Time, problem string) monitor.Alarm {
-	return monitor.Alarm{Name: alarmFailed + job, Severity: monitor.Warning, Since: since, Reason: textFailed.Text(job, problem)}
+func alarm(job string, since time.Time, problem string) health.Alarm {
+	return alarmFailed.Of(job).AlarmSince(since, textFailed.Text(job, problem))
 }
 
 // describeKeys returns the names and errors of failing keys.

@@ -4,7 +4,6 @@ import (
 	"context"
 	"time"
 
-	"muster/feature/operations/notify/state"
 	"muster/fsm/cluster"
 	"muster/internal/draft"
 	"muster/internal/phrase"
@@ -53,20 +52,18 @@ func (f *Feature) recordTest(ctx context.Context, channel, target string, passed
 }
 
 // Unfinished returns what the installation checklist lacks: "" if there are destinations, and each has passed its last
-// test and is not failing.
+// test.
 func (f *Feature) Unfinished(context.Context) (problem string, err error) {
-	problem, active := textNoDestination.Text(), state.Open(f.r.State())
+	problem = textNoDestination.Text()
 	for _, channel := range channels {
 		target := f.target(channel)
 		if target == "" {
 			continue
 		}
 		tested, err := f.tested(channel)
-		switch failure, failing := active[alarmFailed+channel]; {
+		switch {
 		case err != nil:
 			return "", err
-		case failing:
-			return failure.Reason, nil
 		case tested != target:
 			return textUntested.Text(channel), nil
 		}

@@ -1,6 +1,6 @@
 // Package notify sends alarm notifications by webhook, email, syslog and SNMP trap.
 //
-// The control log's leader polls all nodes for alarms and writes raise and clear events to the log. The events are sent
+// The control log's leader follows all nodes' alarms and writes raise and clear events to the log. The events are sent
 // in log order to each channel that has a destination. Undelivered events stay queued.
 //
 // Invariants: an alarm is sent once even if many nodes report it, though a leader failure may repeat it with the same
@@ -29,6 +29,7 @@ import (
 	"muster/internal/process/pause"
 	"muster/internal/security/certs"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 	"muster/router/secret"
@@ -37,19 +38,16 @@ import (
 // Host is the node that the feature runs on.
 type Host interface {
 	Name() string
-	// Alarms returns the active alarms of each node by its name, and the nodes that did not answer.
-	Alarms(ctx context.Context) (all map[string][]monitor.Alarm, silent []string)
 	HAFacts() monitor.HAFacts
 	// Quorum returns which voters of the control log this node reaches.
 	Quorum() monitor.Quorum
-	// OwnAlarms returns this node's active alarms.
-	OwnAlarms() []monitor.Alarm
 }
 
 // Feature tells of alarms.
 type Feature struct {
 	r      *router.Router
 	host   Host
+	alarms *health.Alarms
 	vault  router.Secrets
 	hub    *outside.Hub
 	certs  *certs.Set // nil: no client certificate
@@ -64,7 +62,7 @@ type Feature struct {
 
 var (
 	_ router.Stateful    = (*Feature)(nil)
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 )
@@ -85,6 +83,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
 	f.host = router.Part[Host](reg.Env())
+	f.alarms = router.Part[*health.Alarms](reg.Env())
 	f.certs = router.Part[*certs.Set](reg.Env())
 	f.r = reg.Router()
 	f.loss = openQuorumLoss(reg.Env().FS, reg.Env().DataDir)
@@ -209,14 +208,13 @@ func (f *Feature) destination(ctx context.Context, channel string) (s sender, wh
 	return s, set + authorities + secret, secrets, nil
 }
 
-// Alarms implements monitor.Reporter: a channel that fails is told of by the others.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter: a channel that fails is told of by the others.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	for _, l := range f.lines {
 		if since, err := l.failing(); err != nil {
-			all = append(all, monitor.Alarm{Name: alarmFailed + l.channel, Severity: monitor.Warning, Since: since,
-				Reason: textNotifyFailed.Text(l.channel, fault.Public(err), l.channel)})
+			all = append(all, alarmFailed.Of(l.channel).AlarmSince(since, textNotifyFailed.Text(l.channel, fault.Public(err), l.channel)))
 		} else if err := l.refusal(); err != nil {
-			all = append(all, monitor.Alarm{Name: alarmFailed + l.channel, Severity: monitor.Warning, Reason: textNotifyRefused.Text(l.channel, fault.Public(err))})
+			all = append(all, alarmFailed.Of(l.channel).Alarm(textNotifyRefused.Text(l.channel, fault.Public(err))))
 		}
 	}
 	return all
@@ -259,7 +257,7 @@ func (f *Feature) test(ctx context.Context, in *Which) (*Tested, error) {
 	f.tokens.Discard()
 	cluster, id := f.names()
 	now := time.Now()
-	m := Message{ID: fmt.Sprintf("%s-test-%d", id, now.UnixNano()), State: tried, Name: "test", Severity: string(monitor.Warning), Since: now, At: now, Cluster: cluster,
+	m := Message{ID: fmt.Sprintf("%s-test-%d", id, now.UnixNano()), State: tried, Name: "test", Severity: string(health.Warning), Since: now, At: now, Cluster: cluster,
 		Nodes: []string{f.host.Name()}, Reason: textTest.Text()}
 	m.Incident = m.ID
 	out := &Tested{Steps: []Step{}}

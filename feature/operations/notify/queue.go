@@ -12,7 +12,7 @@ import (
 	"muster/feature/operations/notify/state"
 	"muster/internal/outside"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/jobs"
 )
 
@@ -212,7 +212,7 @@ func (f *Feature) keep(ctx context.Context, e *log.Entry) bool {
 
 // matters reports whether an event is to be told at all.
 func (f *Feature) matters(e state.Event) bool {
-	return e.Alarm.Severity == string(monitor.Critical) || f.r.Live().String(setSeverity) == string(monitor.Warning)
+	return e.Alarm.Severity == string(health.Critical) || f.r.Live().String(setSeverity) == string(health.Warning)
 }
 
 // current are the alarms that are not over, as they were last raised.

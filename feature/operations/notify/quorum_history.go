@@ -75,7 +75,7 @@ func (f *Feature) recordQuorumLoss(ctx context.Context) error {
 
 // isAfterthought reports whether an event comes from recordQuorumLoss, so that its notification has been sent already.
 func isAfterthought(e state.Event) bool {
-	return e.Alarm.Name == monitor.AlarmQuorumLost && len(e.Alarm.Nodes) == 0
+	return e.Alarm.Name == monitor.AlarmQuorumLost.ID() && len(e.Alarm.Nodes) == 0
 }
 
 // failoverLag is the longest time between a node's loss of quorum and its failover by the others.

@@ -7,12 +7,12 @@ import (
 
 	"muster/fsm/config"
 	"muster/internal/format/email"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // The settings of notifications. Their checks are simple and our own: every node applies them to the same entry.
 var (
-	setSeverity = config.Enum("notify.severity", string(monitor.Warning), []string{string(monitor.Warning), string(monitor.Critical)}, config.Cluster,
+	setSeverity = config.Enum("notify.severity", string(health.Warning), []string{string(health.Warning), string(health.Critical)}, config.Cluster,
 		"Minimum severity of alarms sent by webhook, email, syslog and SNMP.")
 	setAfter = config.Duration("notify.after", 15*time.Second, 0, time.Hour, config.Cluster,
 		"Time an alarm must stay raised, or cleared, before a notification is sent. Suppresses flapping. 0: notify immediately.")

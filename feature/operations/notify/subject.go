@@ -2,9 +2,8 @@ package notify
 
 import (
 	"fmt"
+	"muster/monitor/health"
 	"slices"
-
-	"muster/monitor"
 )
 
 // subjectOf names the worst alarm that an email's events leave active and the worst that they end, and counts the
@@ -26,9 +25,9 @@ func subjectOf(all []Message) string {
 		}
 	}
 
-	activeText := string(monitor.Warning) + ": " + active.worst + active.others()
+	activeText := string(health.Warning) + ": " + active.worst + active.others()
 	if active.critical {
-		activeText = string(monitor.Critical) + ": " + active.worst + active.others()
+		activeText = string(health.Critical) + ": " + active.worst + active.others()
 	}
 	endedText := cleared + ": " + ended.worst + ended.others()
 	if ended.critical {
@@ -47,7 +46,7 @@ func subjectOf(all []Message) string {
 	return prefix + activeText + "; " + endedText
 }
 
-func isCritical(m Message) bool { return m.Severity == string(monitor.Critical) }
+func isCritical(m Message) bool { return m.Severity == string(health.Critical) }
 
 // outcome sums up the alarms that an email leaves in one state.
 type outcome struct {

@@ -10,9 +10,10 @@ import (
 
 	"muster/feature/operations/notify/state"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
-// lookStep is the time between questions to all nodes about their alarms.
+// lookStep is the time between looks at the alarms.
 const lookStep = 2 * time.Second
 
 // maxNoted is how many alarms one entry notes; the others come with the next.
@@ -34,7 +35,15 @@ func (f *Feature) lead() (end func()) {
 // look records in the log which alarms were raised and cleared.
 func (f *Feature) look(ctx context.Context) (bool, error) {
 	now := time.Now()
-	all, silent := f.host.Alarms(ctx)
+	all := map[string][]health.Alarm{}
+	for _, s := range f.alarms.Statements() {
+		all[s.Node] = named(s)
+	}
+	var silent []string
+	for _, s := range f.alarms.Silent() {
+		silent = append(silent, s.Node)
+	}
+
 	open := state.Open(f.r.State())
 	dropPlanned(all, open, f.host.HAFacts(), f.r.Live().Duration(setMaintenance))
 
@@ -47,10 +56,22 @@ func (f *Feature) look(ctx context.Context) (bool, error) {
 	return false, f.r.Propose(ctx, state.NoteEntry(came, went))
 }
 
+// named returns a node's alarms under the names of their notifications.
+func named(s health.Statement) (all []health.Alarm) {
+	for _, a := range s.Active {
+		if a.Condition().Separate {
+			a.Name += "@" + s.Node
+			a.Reason = textOnNode.Text(s.Node, a.Reason)
+		}
+		all = append(all, a)
+	}
+	return all
+}
+
 // dropPlanned removes the expected effects of planned work. An alarm that was sent stays until it really clears.
-func dropPlanned(byNode map[string][]monitor.Alarm, sent map[string]state.Alarm, facts monitor.HAFacts, allowance time.Duration) {
+func dropPlanned(byNode map[string][]health.Alarm, sent map[string]state.Alarm, facts monitor.HAFacts, allowance time.Duration) {
 	for node, alarms := range byNode {
-		byNode[node] = slices.DeleteFunc(alarms, func(a monitor.Alarm) bool {
+		byNode[node] = slices.DeleteFunc(alarms, func(a health.Alarm) bool {
 			_, open := sent[a.Name]
 			return !open && facts.Planned(node, a, allowance)
 		})
@@ -58,39 +79,34 @@ func dropPlanned(byNode map[string][]monitor.Alarm, sent map[string]state.Alarm,
 }
 
 // merge makes one alarm of those that several nodes report under one name.
-func merge(byNode map[string][]monitor.Alarm) (out []state.Alarm) {
-	at := map[string]int{}
+func merge(byNode map[string][]health.Alarm) (out []state.Alarm) {
+	merged := map[string]health.Alarm{}
 	for _, node := range slices.Sorted(maps.Keys(byNode)) {
 		for _, a := range byNode[node] {
-			i, known := at[a.Name]
-			if !known {
-				at[a.Name] = len(out)
-				out = append(out, state.Alarm{Name: a.Name, Severity: string(a.Severity), Reason: a.Reason, Since: a.Since, Nodes: []string{node}, Stage: a.Stage})
-				continue
+			a.On = []string{node}
+			if first, known := merged[a.Name]; known {
+				a = first.Merged(a)
 			}
-			m := &out[i]
-			m.Nodes = append(m.Nodes, node)
-			m.Stage = max(m.Stage, a.Stage)
-			if a.Severity == monitor.Critical && m.Severity != string(monitor.Critical) {
-				m.Severity, m.Reason = string(a.Severity), a.Reason
-			}
-			if a.Since.Before(m.Since) {
-				m.Since = a.Since
-			}
+			merged[a.Name] = a
 		}
+	}
+
+	for _, name := range slices.Sorted(maps.Keys(merged)) {
+		a := merged[name]
+		out = append(out, state.Alarm{Name: name, Severity: string(a.Severity), Reason: a.Reason, Since: a.Since, Nodes: a.On, Stage: a.Stage})
 	}
 	return out
 }
 
 // quorumLost returns the alarm that there is no quorum, if this node is the first of those that still reach each other.
-func (f *Feature) quorumLost() (monitor.Alarm, bool) {
-	alarms := f.host.OwnAlarms()
-	i := slices.IndexFunc(alarms, func(a monitor.Alarm) bool { return a.Name == monitor.AlarmQuorumLost })
+func (f *Feature) quorumLost() (health.Alarm, bool) {
+	alarms := f.alarms.Own().Active
+	i := slices.IndexFunc(alarms, func(a health.Alarm) bool { return a.Is(monitor.AlarmQuorumLost) })
 	if i < 0 {
-		return monitor.Alarm{}, false
+		return health.Alarm{}, false
 	}
 	if q := f.host.Quorum(); !q.Lost() || len(q.Reached) > 0 && slices.Min(q.Reached) != f.host.Name() {
-		return monitor.Alarm{}, false
+		return health.Alarm{}, false
 	}
 	return alarms[i], true
 }
@@ -102,7 +118,7 @@ func (w *watch) changes(now time.Time, after time.Duration, open map[string]stat
 		seen[a.Name] = true
 		delete(w.went, a.Name)
 		old, noted := open[a.Name]
-		if noted && a.Stage <= old.Stage && (a.Severity == old.Severity || a.Severity != string(monitor.Critical)) {
+		if noted && a.Stage <= old.Stage && (a.Severity == old.Severity || a.Severity != string(health.Critical)) {
 			delete(w.came, a.Name)
 			continue
 		}

@@ -2,11 +2,12 @@ package notify
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"muster/feature/operations/notify/state"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // TestChanges: what lasts is noted once, what is over is noted when that lasts, and who is silent takes nothing back.
@@ -55,13 +56,24 @@ func TestChanges(t *testing.T) {
 // TestMerge: what several nodes see is one alarm, at its highest severity.
 func TestMerge(t *testing.T) {
 	text := ""
-	for _, a := range merge(map[string][]monitor.Alarm{
-		"n1": {{Name: "certificate@n2", Severity: monitor.Warning, Reason: "old"}, {Name: "node-down/n3", Severity: monitor.Warning, Reason: "gone"}},
-		"n2": {{Name: "certificate@n2", Severity: monitor.Warning, Reason: "old"}, {Name: "node-down/n3", Severity: monitor.Critical, Reason: "down"}},
+	for _, a := range merge(map[string][]health.Alarm{
+		"n1": {{Name: "certificate@n2", Severity: health.Warning, Reason: "old"}, {Name: "node-down/n3", Severity: health.Warning, Reason: "gone"}},
+		"n2": {{Name: "certificate@n2", Severity: health.Warning, Reason: "old"}, {Name: "node-down/n3", Severity: health.Critical, Reason: "down"}},
 	}) {
 		text += fmt.Sprintf("%s %s %s %v; ", a.Name, a.Severity, a.Reason, a.Nodes)
 	}
 	if want := "certificate@n2 warning old [n1 n2]; node-down/n3 critical down [n1 n2]; "; text != want {
 		t.Errorf("got  %s\nwant %s", text, want)
+	}
+}
+
+func TestNotificationNames(t *testing.T) {
+	own := []health.Alarm{{Name: "certificate", Reason: "old"}, {Name: "services-waiting", Reason: "late"}, {Name: "node-down/n3", Reason: "gone"}}
+	var got []string
+	for _, a := range named(health.Statement{Node: "n2", Active: own}) {
+		got = append(got, a.Name+" "+a.Reason)
+	}
+	if want := []string{"certificate@n2 on n2: old", "services-waiting late", "node-down/n3 gone"}; !slices.Equal(got, want) {
+		t.Errorf("got %q, want %q", got, want)
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -17,18 +16,17 @@ import (
 const failedAfter = time.Minute
 
 var (
-	alarmFailed = monitor.DeclareAlarm("siem-failed", monitor.Warning,
-		"Audit entries and login events have not reached the SIEM for a minute. They stay queued, up to `siem.max_queued`.",
-		"Diagnose with `muster test siem`.")
-	alarmLost = monitor.DeclareAlarm("siem-events-lost", monitor.Critical,
-		"Audit entries or login events were dropped before they reached the SIEM, because a queue was full or a node's spool file was damaged.",
-		"Restore delivery or raise `siem.max_queued`, then clear the alarm with `muster siem accept-loss`.")
+	alarmFailed = health.DeclareAlarm(health.Condition{Name: "siem-failed", Scope: health.Cluster, Severity: health.Warning, Hardening: true,
+		Title: "Events cannot be sent to the SIEM", Passed: "A node is sending events to the SIEM", Group: health.Integrations, Page: "integrations/siem", System: "siem", Action: "siem.test",
+		Effect: "Audit entries and login events have not reached the SIEM for a minute. They stay queued, up to `siem.max_queued`.",
+		Remedy: "Test the connection to the SIEM, and fix the step that fails."})
+	alarmLost = health.DeclareAlarm(health.Condition{Name: "siem-events-lost", Scope: health.Cluster, Severity: health.Critical, Hardening: true,
+		Title: "Events for the SIEM were lost", Page: "integrations/siem", System: "siem", Action: "siem.accept-loss",
+		Effect: "Audit entries or login events were dropped before they reached the SIEM, because a queue was full or a node's spool file was damaged.",
+		Remedy: "Restore delivery or raise `siem.max_queued`, then accept the loss to clear the alarm."})
 
-	connectionCheck = health.DeclareConnection(health.Connection{Name: "siem", Title: "SIEM", Severity: health.Critical, Role: operation.HelpDesk,
+	connectionCheck = health.Declare(health.Condition{Name: "siem", Title: "SIEM", Severity: health.Critical,
 		Effect: "The SIEM receives no audit entries or login events."})
-	ruleDelivery = health.Declare(health.Rule{Name: "siem-delivery", Group: health.Integrations, Severity: health.Critical, Page: "integrations/siem",
-		Passed: "A node is sending events to the SIEM", Failed: "Events are not being sent to the SIEM",
-		Problem: "They stay queued.", Fix: "See muster status siem."})
 )
 
 // oldest returns the time of the first queued event; zero if there is none.
@@ -58,18 +56,18 @@ func (f *Feature) problem() string {
 	return ""
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	since := f.router.Jobs().Status(sendJob).FailingSince
 	if problem := f.problem(); problem != "" && f.queue().Len() > 0 && (f.lag() >= failedAfter || !since.IsZero() && time.Since(since) >= failedAfter) {
 		reason := reasonFailed
 		if f.router.Live().String(audit.Server) == "" {
 			reason = reasonDraining
 		}
-		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Since: since, Reason: reason.Text(problem)})
+		all = append(all, alarmFailed.AlarmSince(since, reason.Text(problem)))
 	}
 	if q := f.queue(); q.Lost > q.Accepted {
-		all = append(all, monitor.Alarm{Name: alarmLost, Severity: monitor.Critical, Reason: reasonLost.Text(q.Lost - q.Accepted)})
+		all = append(all, alarmLost.Alarm(reasonLost.Text(q.Lost-q.Accepted)))
 	}
 	return all
 }
@@ -79,7 +77,9 @@ func (f *Feature) Checks() []health.Check {
 	if f.router.Live().String(audit.Server) == "" {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{}), {Name: "siem-delivery", Run: f.checkDelivery}}
+	connection := health.Test(connectionCheck, operation.HelpDesk, "", f.test, operation.None{})
+	connection.Hardening = true
+	return []health.Check{connection, {Name: "siem-delivery", Hardening: true, Run: f.checkDelivery}}
 }
 
 // checkDelivery asks the sending node, whose connection may fail although this node's test passes.
@@ -92,7 +92,7 @@ func (f *Feature) checkDelivery(ctx context.Context) ([]health.Result, error) {
 	if status.Node == "" {
 		problem = textNoNode.Text()
 	}
-	return []health.Result{ruleDelivery.Result(problem == "").Because(problem).Explaining(alarmFailed)}, nil
+	return []health.Result{alarmFailed.Result(problem == "").Because(problem)}, nil
 }
 
 // Metrics implements metric.Source.

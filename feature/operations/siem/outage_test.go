@@ -122,7 +122,7 @@ func testSIEMSurvivesADaysOutage(t *testing.T) {
 			f, stop = e.start()
 		}
 		time.Sleep(time.Hour)
-		if alarms := f.Alarms(); len(alarms) != 1 || alarms[0].Name != alarmFailed {
+		if alarms := f.Alarms(); len(alarms) != 1 || alarms[0].Name != alarmFailed.Name {
 			t.Fatalf("after hour %d, the alarms are %v", hour, alarms)
 		}
 	}

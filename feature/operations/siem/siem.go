@@ -24,7 +24,7 @@ import (
 	"muster/internal/process/pause"
 	"muster/internal/security/certs"
 	"muster/internal/security/tlspolicy"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -58,7 +58,7 @@ type Feature struct {
 var (
 	_ router.AuditSpool  = (*Feature)(nil)
 	_ auth.Events        = (*Feature)(nil)
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 )

@@ -10,7 +10,6 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/internal/security/tlspolicy"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -18,39 +17,41 @@ import (
 const outageGrace = 10 * time.Minute
 
 var (
-	alarmStale = monitor.DeclareAlarm("crl-stale", monitor.Warning,
-		"A certificate revocation list (CRL) is past its next update. It stays in force, but certificates that were revoked later are accepted.",
-		"Have the CA publish a new CRL, then run `muster tls refresh`.")
-	alarmFailed = monitor.DeclareAlarm("crl-failed", monitor.Warning,
-		"A certificate revocation list (CRL) in `tls.crls` cannot be loaded or verified. The last good one stays in force, and other certificates are accepted.",
-		"See the cause with `muster status tls`, fix it, and run `muster tls refresh`.")
+	alarmStale = health.DeclareAlarm(health.Condition{Name: "crl-stale", Scope: health.Node, Severity: health.Warning, Hardening: true,
+		Title: "A certificate revocation list is stale", Page: "do/tls.status", Action: "tls.refresh",
+		Effect: "A certificate revocation list (CRL) is past its next update. It stays in force, but certificates that were revoked later are accepted.",
+		Remedy: "Have the CA publish a new CRL, then reload the CRLs."})
+	alarmFailed = health.DeclareAlarm(health.Condition{Name: "crl-failed", Scope: health.Node, Severity: health.Warning, Hardening: true,
+		Title: "A certificate revocation list cannot be loaded", Page: "do/tls.status", Action: "tls.refresh",
+		Effect: "A certificate revocation list (CRL) in `tls.crls` cannot be loaded or verified. The last good one stays in force, and other certificates are accepted.",
+		Remedy: "Fix the reported cause, then reload the CRLs."})
 
 	textAlarmStale  = phrase.New("alarm.crl-stale.reason", "these CRLs are stale, so certificates that were revoked later are accepted: %s. Have the CA publish new ones")
 	textAlarmFailed = phrase.New("alarm.crl-failed.reason", "CRLs cannot be loaded, so revoked certificates may be accepted: %s. Retrying; see muster status tls")
 
-	ruleProfile = health.Declare(health.Rule{Name: "tls-profile", Group: health.Certificates, Severity: health.Warning,
+	ruleProfile = health.Declare(health.Condition{Name: "tls-profile", Group: health.Certificates, Severity: health.Warning,
 		Passed: "The TLS profile %s would lock out no client or server that the nodes have seen since their start"})
-	ruleLockout = health.Declare(health.Rule{Name: "tls-lockout", Group: health.Certificates, Severity: health.Warning,
+	ruleLockout = health.Declare(health.Condition{Name: "tls-lockout", Group: health.Certificates, Severity: health.Warning,
 		Passed: "The TLS profile %s would lock out: %s (see muster status tls)"})
-	ruleRefused = health.Declare(health.Rule{Name: "tls-refused", Group: health.Certificates, Severity: health.Warning,
+	ruleRefused = health.Declare(health.Condition{Name: "tls-refused", Group: health.Certificates, Severity: health.Warning,
 		Passed: "The TLS profile %s is in force and locks out: %s (see muster status tls)"})
-	ruleReported = health.Declare(health.Rule{Name: "tls-reported", Group: health.Certificates, Severity: health.Skipped,
-		Failed: "%s did not report its TLS clients and CRLs"})
-	ruleCRL = health.Declare(health.Rule{Name: "crl", Group: health.Certificates, Severity: health.Warning, Page: "do/tls.status",
-		Passed: "The CRL %s is current on all nodes", Failed: "The CRL %s is not current on %s",
-		Problem: "Revoked certificates may be accepted.", Fix: "Fix the cause, then run muster tls refresh."})
-	ruleDelta = health.Declare(health.Rule{Name: "crl-delta", Group: health.Certificates, Severity: health.Warning, Page: "do/tls.status",
-		Failed:  "The delta CRL of %s is not loaded",
-		Problem: "A revoked certificate is accepted until the CA publishes its next base CRL.",
-		Fix:     "Add the URL in the base CRL's Freshest CRL extension to tls.crls."})
-	ruleEMS = health.Declare(health.Rule{Name: "tls-master-secret", Group: health.Certificates, Severity: health.Warning,
+	ruleReported = health.Declare(health.Condition{Name: "tls-reported", Group: health.Certificates, Severity: health.Skipped,
+		Title: "%s did not report its TLS clients and CRLs"})
+	ruleCRL = health.Declare(health.Condition{Name: "crl", Group: health.Certificates, Severity: health.Warning, Page: "do/tls.status",
+		Passed: "The CRL %s is current on all nodes", Title: "The CRL %s is not current on %s",
+		Effect: "Revoked certificates may be accepted.", Remedy: "Fix the cause, then run muster tls refresh."})
+	ruleDelta = health.Declare(health.Condition{Name: "crl-delta", Group: health.Certificates, Severity: health.Warning, Page: "do/tls.status",
+		Title:  "The delta CRL of %s is not loaded",
+		Effect: "A revoked certificate is accepted until the CA publishes its next base CRL.",
+		Remedy: "Add the URL in the base CRL's Freshest CRL extension to tls.crls."})
+	ruleEMS = health.Declare(health.Condition{Name: "tls-master-secret", Group: health.Certificates, Severity: health.Warning,
 		Passed: "These peers lack Extended Master Secret, so a node in FIPS mode refuses them: %s (see muster status tls)"})
 )
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm { return f.crls.alarms() }
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm { return f.crls.alarms() }
 
-func (l *loader) alarms() (all []monitor.Alarm) {
+func (l *loader) alarms() (all []health.Alarm) {
 	var stale, failed []string
 	for _, s := range l.snapshot() {
 		if next := s.nextUpdate(); !next.IsZero() && time.Now().After(next) {
@@ -63,10 +64,10 @@ func (l *loader) alarms() (all []monitor.Alarm) {
 		}
 	}
 	if stale != nil {
-		all = append(all, monitor.Alarm{Name: alarmStale, Severity: monitor.Warning, Reason: textAlarmStale.Text(health.List(stale))})
+		all = append(all, alarmStale.Alarm(textAlarmStale.Text(health.List(stale))))
 	}
 	if failed != nil {
-		all = append(all, monitor.Alarm{Name: alarmFailed, Severity: monitor.Warning, Reason: textAlarmFailed.Text(health.List(failed))})
+		all = append(all, alarmFailed.Alarm(textAlarmFailed.Text(health.List(failed))))
 	}
 	return all
 }
@@ -95,7 +96,7 @@ func (f *Feature) Metrics() (all []metric.Sample) {
 
 // Checks implements health.Checker. Locked-out peers do not fail the check: anyone who reaches a port can be one.
 func (f *Feature) Checks() []health.Check {
-	return []health.Check{{Name: "tls", Run: func(ctx context.Context) (results []health.Result, _ error) {
+	return []health.Check{{Name: "tls", Hardening: true, Run: func(ctx context.Context) (results []health.Result, _ error) {
 		r := f.collect(ctx, "")
 		for _, node := range r.silent {
 			results = append(results, ruleReported.Result(false, node))
@@ -153,7 +154,7 @@ func (r report) crlResults() (results []health.Result) {
 			results = append(results, ruleDelta.Result(false, name))
 			continue
 		}
-		results = append(results, ruleCRL.Result(len(nodes) == 0, name, health.List(slices.Compact(nodes))).Because(cause).Explaining(alarmStale, alarmFailed))
+		results = append(results, ruleCRL.Result(len(nodes) == 0, name, health.List(slices.Compact(nodes))).Because(cause).Explaining(alarmStale.ID(), alarmFailed.ID()))
 	}
 	return results
 }

@@ -17,7 +17,6 @@ import (
 	"muster/fsm/config"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
-	"muster/monitor"
 	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
@@ -60,7 +59,7 @@ type Feature struct {
 
 var (
 	_ operation.Declarer = (*Feature)(nil)
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ health.Checker     = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 )

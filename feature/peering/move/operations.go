@@ -17,7 +17,7 @@ import (
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
 	"muster/log"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 const (
@@ -27,9 +27,10 @@ const (
 )
 
 var (
-	alarmStuck = monitor.DeclareAlarm("move-stuck", monitor.Warning,
-		"A user's move between clusters has made no progress for 10 minutes. If the move is in the `switching`, `forwarding` or `receiving` phase, the user may be unable to log in.",
-		"Run `muster move status` for the cause. The move resumes automatically. To cancel it, run `muster move cancel` on the source cluster.")
+	alarmStuck = health.DeclareAlarm(health.Condition{Name: "move-stuck", Scope: health.Cluster, Severity: health.Warning,
+		Title: "A user's move between clusters is stuck", Page: "features/move", Action: "move.status",
+		Effect: "A user's move between clusters has made no progress for 10 minutes. If the move is in the `switching`, `forwarding` or `receiving` phase, the user may be unable to log in.",
+		Remedy: "Read the cause in the move's status. The move resumes automatically. To cancel it, run `muster move cancel` on the source cluster."})
 
 	textStuck     = phrase.New("alarm.move-stuck", "user moves are not progressing (stuck: %d, such as %s: %s); see muster move status")
 	textStarted   = phrase.New("move.started", "Users being moved to %s: %d. Follow the progress with muster move status.")
@@ -38,8 +39,8 @@ var (
 )
 
 var (
-	_ monitor.Reporter = (*Feature)(nil)
-	_ metric.Source    = (*Feature)(nil)
+	_ health.Reporter = (*Feature)(nil)
+	_ metric.Source   = (*Feature)(nil)
 )
 
 var phaseNames = map[uint32]string{state.Queued: "queued", state.Copying: "copying", state.Switching: "switching",
@@ -268,10 +269,10 @@ func census(r fsm.Reader, now time.Time) (active int, stuck []*state.Move) {
 	return active, stuck
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	if _, stuck := census(f.r.State(), time.Now()); len(stuck) > 0 {
-		return []monitor.Alarm{{Name: alarmStuck, Severity: monitor.Warning, Reason: textStuck.Text(len(stuck), stuck[0].User, stuck[0].Problem)}}
+		return []health.Alarm{alarmStuck.Alarm(textStuck.Text(len(stuck), stuck[0].User, stuck[0].Problem))}
 	}
 	return nil
 }

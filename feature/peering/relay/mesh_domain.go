@@ -16,10 +16,10 @@ func (f *Feature) isMeshDomain(domain string) bool {
 	return plain != "" && !f.isService(plain) && slices.Contains(f.rooms.MeshDomains(), domain)
 }
 
-var ruleMeshDomain = health.Declare(health.Rule{Name: "peer-rooms", Group: health.Peers, Severity: health.Warning,
-	Passed: "Rooms at %s have the same JID on all peer clusters", Failed: "Rooms at %s have a different JID on peer clusters",
-	Problem: "OMEMO 2 clients reject room messages from users of another cluster.",
-	Fix:     "Set rooms.mesh_name to rooms-NAME, where NAME is this cluster's peer name. The part before -NAME must not be the subdomain of another service."})
+var ruleMeshDomain = health.Declare(health.Condition{Name: "peer-rooms", Group: health.Peers, Severity: health.Warning,
+	Passed: "Rooms at %s have the same JID on all peer clusters", Title: "Rooms at %s have a different JID on peer clusters",
+	Effect: "OMEMO 2 clients reject room messages from users of another cluster.",
+	Remedy: "Set rooms.mesh_name to rooms-NAME, where NAME is this cluster's peer name. The part before -NAME must not be the subdomain of another service."})
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {

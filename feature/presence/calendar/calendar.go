@@ -28,7 +28,7 @@ import (
 	"muster/internal/model/freebusy"
 	"muster/internal/operation"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -92,7 +92,7 @@ type Feature struct {
 
 var (
 	_ router.Stateful    = (*Feature)(nil)
-	_ monitor.Reporter   = (*Feature)(nil)
+	_ health.Reporter    = (*Feature)(nil)
 	_ metric.Source      = (*Feature)(nil)
 	_ operation.Declarer = (*Feature)(nil)
 )

@@ -5,22 +5,21 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/phrase"
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "calendars", Title: "Calendars", Severity: health.Critical, Role: operation.HelpDesk,
+var connectionCheck = health.Declare(health.Condition{Name: "calendars", Title: "Calendars", Severity: health.Critical,
 	Effect: "Meetings may be missing from users' presence."})
 
-var ruleInterval = health.Declare(health.Rule{Name: "calendar-interval", Group: health.Integrations, Severity: health.Warning,
-	Passed: "Calendar polling keeps its interval", Failed: "Calendars not read within calendar.interval: %d",
-	Problem: "New and changed meetings appear late.", Fix: "Check the calendar server's response time and rate limits, or raise calendar.interval."})
+var textOverdue = phrase.New("calendar.overdue", "calendars not read within calendar.interval: %d")
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {
 	if !f.On() {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, Query{}), {Name: ruleInterval.Name, Run: f.checkInterval}}
+	return []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.test, Query{}), {Name: "calendar-interval", Run: f.checkInterval}}
 }
 
 func (f *Feature) checkInterval(ctx context.Context) ([]health.Result, error) {
@@ -33,5 +32,5 @@ func (f *Feature) checkInterval(ctx context.Context) ([]health.Result, error) {
 	case s.Overdue == 0 && s.Problem != "": // the connection check reports it
 		return nil, nil
 	}
-	return []health.Result{ruleInterval.Result(s.Overdue == 0, s.Overdue)}, nil
+	return []health.Result{alarmLag.Result(s.Overdue == 0).Because(textOverdue.Text(s.Overdue))}, nil
 }

@@ -18,7 +18,7 @@ import (
 	"muster/internal/operation"
 	"muster/internal/process/metric"
 	"muster/internal/rpc"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router/secret"
 )
 
@@ -311,8 +311,8 @@ func (f *Feature) secretOwner(string) secret.Owner {
 // quiet is how long a server may be silent before an alarm tells it: a restart is none.
 const quiet = 2 * time.Minute
 
-// Alarms implements monitor.Reporter. The node that reads has them.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter. The node that reads has them.
+func (f *Feature) Alarms() []health.Alarm {
 	f.mu.Lock()
 	w := f.watch
 	f.mu.Unlock()
@@ -325,7 +325,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	since, trouble := w.problem()
 	if trouble == nil || now.Sub(since) < quiet && !fault.Is(trouble, fault.Unauthorized) && !fault.Is(trouble, fault.Forbidden) {
 		if behind := w.lag(now); behind.oldest > behind.interval+quiet {
-			return []monitor.Alarm{{Name: alarmLag, Severity: monitor.Warning, Reason: behind.text()}}
+			return []health.Alarm{alarmLag.Alarm(behind.text())}
 		}
 		return nil
 	}
@@ -333,7 +333,7 @@ func (f *Feature) Alarms() []monitor.Alarm {
 	if known := w.last; known.IsZero() || w.denied || now.Sub(known) > keep {
 		reason = textCalendarFailed.Text(sentence(trouble))
 	}
-	return []monitor.Alarm{{Name: alarmFailed, Severity: monitor.Warning, Since: since, Reason: reason}}
+	return []health.Alarm{alarmFailed.AlarmSince(since, reason)}
 }
 
 // Metrics implements metric.Source. The node that reads has them.

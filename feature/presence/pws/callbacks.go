@@ -28,7 +28,7 @@ import (
 	"muster/internal/process/pause"
 	"muster/internal/rpc"
 	"muster/internal/security/tlspolicy"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
 var (
@@ -43,9 +43,10 @@ func checkNetworks(text string) error {
 	return err
 }
 
-var alarmCallback = monitor.DeclareAlarm("pws-callback-failed", monitor.Warning,
-	"Presence Web Service callbacks to an application's endpoint keep failing, so the application misses presence changes. The callbacks are retried.",
-	"Run `muster status pws` for the error. Check the endpoint and `pws.callback_networks`.")
+var alarmCallback = health.DeclareAlarm(health.Condition{Name: "pws-callback-failed", Scope: health.Node, Severity: health.Warning,
+	Title: "Presence callbacks cannot be delivered", Page: "integrations/pws", Action: "pws.status",
+	Effect: "Presence Web Service callbacks to an application's endpoint keep failing, so the application misses presence changes. The callbacks are retried.",
+	Remedy: "Read the error in the status. Check the endpoint and `pws.callback_networks`."})
 
 var textCallback = phrase.New("alarm.pws-callback-failed",
 	"callbacks to endpoint %d of the application %s fail, so it misses presence changes: %s. Retrying; see muster status pws")
@@ -219,11 +220,11 @@ func (c *callbacks) failures() (all []failure) {
 	return all
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	for _, e := range f.callbacks.failures() {
 		if e.Count >= alarmAfter {
-			return []monitor.Alarm{{Name: alarmCallback, Severity: monitor.Warning, Reason: textCallback.Text(e.Endpoint, e.Application, e.Error)}}
+			return []health.Alarm{alarmCallback.Alarm(textCallback.Text(e.Endpoint, e.Application, e.Error))}
 		}
 	}
 	return nil

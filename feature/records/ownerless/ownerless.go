@@ -94,11 +94,11 @@ func (f *Feature) find() (all []Content, err error) {
 	return all, nil
 }
 
-var rule = health.Declare(health.Rule{Name: "ownerless-content", Group: health.Data, Severity: health.Warning,
-	Passed: "No duty conversations or log values of erased users await erasure", Failed: "Content of erased users is still stored",
-	Problem: "Duty conversations: %d. Audit entries with personal values: %d. File transfer log entries with a file name or an IP address: %d.",
-	Cause:   "The users were erased below cluster version 11, and an upgrade deletes nothing.",
-	Fix:     "Run muster retention erase-ownerless. It keeps uploaded files whose messages were erased earlier, because they cannot be told from files in encrypted messages."})
+var rule = health.Declare(health.Condition{Name: "ownerless-content", Group: health.Data, Severity: health.Warning,
+	Passed: "No duty conversations or log values of erased users await erasure", Title: "Content of erased users is still stored",
+	Effect: "Duty conversations: %d. Audit entries with personal values: %d. File transfer log entries with a file name or an IP address: %d.",
+	Cause:  "The users were erased below cluster version 11, and an upgrade deletes nothing.",
+	Remedy: "Run muster retention erase-ownerless. It keeps uploaded files whose messages were erased earlier, because they cannot be told from files in encrypted messages."})
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() []health.Check {

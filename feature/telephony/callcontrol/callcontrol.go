@@ -27,7 +27,7 @@ import (
 	"muster/internal/process/metric"
 	"muster/internal/ratelimit"
 	"muster/internal/sip/csta"
-	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 )
 
@@ -54,9 +54,9 @@ type Feature struct {
 }
 
 var (
-	_ router.Stateful  = (*Feature)(nil)
-	_ csta.Switch      = (*Feature)(nil)
-	_ monitor.Reporter = (*Feature)(nil)
+	_ router.Stateful = (*Feature)(nil)
+	_ csta.Switch     = (*Feature)(nil)
+	_ health.Reporter = (*Feature)(nil)
 )
 
 // New returns the feature.
@@ -134,13 +134,13 @@ func (f *Feature) services() []csta.Service {
 	return all
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	hit := f.limited.Load()
 	if hit == nil || time.Since(hit.at) > time.Hour || !f.CallControlEnabled() {
 		return nil
 	}
-	return []monitor.Alarm{{Name: alarmRate, Severity: monitor.Warning, Reason: textRateAlarm.Text(hit.user.String())}}
+	return []health.Alarm{alarmRate.Alarm(textRateAlarm.Text(hit.user.String()))}
 }
 
 // Metrics implements metric.Source.

@@ -5,7 +5,7 @@ import (
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "callcontrol", Title: "Remote call control", Severity: health.Critical, Role: operation.HelpDesk,
+var connectionCheck = health.Declare(health.Condition{Name: "callcontrol", Title: "Remote call control", Severity: health.Critical,
 	Effect: "Users may be unable to place or control calls."})
 
 // Checks implements health.Checker.
@@ -13,5 +13,5 @@ func (f *Feature) Checks() []health.Check {
 	if !f.router.Live().Bool(setEnabled) {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, operation.None{})}
+	return []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.test, operation.None{})}
 }

@@ -2,12 +2,13 @@ package callcontrol
 
 import (
 	"muster/internal/phrase"
-	"muster/monitor"
+	"muster/monitor/health"
 )
 
-var alarmRate = monitor.DeclareAlarm("callcontrol-rate-limited", monitor.Warning,
-	"A user exceeded the call rate limit within the last hour, which may indicate toll fraud.",
-	"Review the `callcontrol.*` entries in `muster audit list`. Disable the user, or raise `callcontrol.calls_per_hour`.")
+var alarmRate = health.DeclareAlarm(health.Condition{Name: "callcontrol-rate-limited", Scope: health.Node, Severity: health.Warning,
+	Title: "A user exceeded the call rate limit", Page: "integrations/callcontrol",
+	Effect: "A user exceeded the call rate limit within the last hour, which may indicate toll fraud.",
+	Remedy: "Review the `callcontrol.*` entries in `muster audit list`. Disable the user, or raise `callcontrol.calls_per_hour`."})
 
 // Alarm reasons and status messages. The console translates them by key.
 var (

@@ -27,6 +27,7 @@ import (
 	"muster/internal/process/pause"
 	"muster/internal/rpc"
 	"muster/monitor"
+	"muster/monitor/health"
 	"muster/router"
 	"muster/router/jobs"
 )
@@ -126,7 +127,7 @@ type follower struct {
 	wake       chan struct{}
 }
 
-var _ monitor.Reporter = (*Feature)(nil)
+var _ health.Reporter = (*Feature)(nil)
 
 // New returns the feature.
 func New(userGroups *groups.Feature) *Feature {

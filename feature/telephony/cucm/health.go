@@ -9,7 +9,7 @@ import (
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "cucm", Title: "Unified CM (CUCM)", Severity: health.Critical, Role: operation.HelpDesk,
+var connectionCheck = health.Declare(health.Condition{Name: "cucm", Title: "Unified CM (CUCM)", Severity: health.Critical,
 	Effect: "Changes in CUCM are not synchronized from a server that fails the test."})
 
 // Checks implements health.Checker.
@@ -17,5 +17,5 @@ func (f *Feature) Checks() []health.Check {
 	if f.cm == nil || strings.Join(slices.Collect(maps.Values(f.cm.All())), "") == "" {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.preflight, operation.None{})}
+	return []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.preflight, operation.None{})}
 }

@@ -10,24 +10,21 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/plural"
 	"muster/internal/process/metric"
-	"muster/monitor"
+	"muster/monitor/health"
 )
-
-// AlarmPrefix begins the names of this feature's alarms, which the node that synchronises has.
-const AlarmPrefix = "sync-"
 
 // patience is for how long a call manager may be away without an alarm: it is restarted now and then.
 const patience = 3 * time.Minute
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() (all []monitor.Alarm) {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() (all []health.Alarm) {
 	for _, p := range f.all() {
 		at, of := "", "CUCM"
 		if p.Name != "" {
-			at, of = "/"+p.Name, "CUCM "+p.Name
+			at, of = p.Name, "CUCM "+p.Name
 		}
-		warn := func(name string, since time.Time, reason string) {
-			all = append(all, monitor.Alarm{Name: name + at, Severity: monitor.Warning, Since: since, Reason: reason})
+		warn := func(c health.Condition, since time.Time, reason string) {
+			all = append(all, c.Of(at).AlarmSince(since, reason))
 		}
 		heals := fault.Code(p.Code).Retryable()
 		if p.Error != "" && (!heals || time.Since(p.Since) > patience) {

@@ -15,8 +15,8 @@ const secretName = "calls.meeting"
 var (
 	textSecretSet = phrase.New("calls.meeting-secret-set", "The secret is set. It signs meeting tokens while calls.meeting_token is galene or jitsi.")
 
-	ruleSecret = health.Declare(health.Rule{Name: "meeting-secret", Group: health.Integrations, Severity: health.Warning,
-		Passed: "Meeting tokens can be signed", Failed: "Meeting tokens cannot be signed", Problem: "Users cannot start or join meetings."})
+	ruleSecret = health.Declare(health.Condition{Name: "meeting-secret", Group: health.Integrations, Severity: health.Warning,
+		Passed: "Meeting tokens can be signed", Title: "Meeting tokens cannot be signed", Effect: "Users cannot start or join meetings."})
 )
 
 // key returns the type of the meeting service and the key for its tokens.

@@ -8,18 +8,18 @@ import (
 	"muster/monitor/health"
 )
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "sip", Title: "SIP trunks and gateways", Severity: health.Critical, Role: operation.HelpDesk,
+var connectionCheck = health.Declare(health.Condition{Name: "sip", Title: "SIP trunks and gateways", Severity: health.Critical,
 	Effect: "Phone presence and line state may be missing."})
 
-var ruleNumbers = health.Declare(health.Rule{Name: "line-numbers", Group: health.Integrations, Severity: health.Warning,
-	Passed: "Every line has a unique number", Failed: "Users with an ambiguous extension: %d, such as %s",
-	Problem: "The extension exists in several CUCM partitions or clusters, so it cannot be used for line state, SIP messages or call control.",
-	Fix:     "Add a rule for each partition to sip.dial_rules."})
+var ruleNumbers = health.Declare(health.Condition{Name: "line-numbers", Group: health.Integrations, Severity: health.Warning,
+	Passed: "Every line has a unique number", Title: "Users with an ambiguous extension: %d, such as %s",
+	Effect: "The extension exists in several CUCM partitions or clusters, so it cannot be used for line state, SIP messages or call control.",
+	Remedy: "Add a rule for each partition to sip.dial_rules."})
 
 // Checks implements health.Checker.
 func (f *Feature) Checks() (all []health.Check) {
 	if health.Configured(f.router.State(), f.router.Node(), "sip.trunks", "sip.trunk_names", "sip.gateways") {
-		all = append(all, health.Test(connectionCheck, "", f.testPeers, operation.None{}))
+		all = append(all, health.Test(connectionCheck, operation.HelpDesk, "", f.testPeers, operation.None{}))
 	}
 	if len(all) > 0 || health.Configured(f.router.State(), f.router.Node(), "callcontrol.trunks", "softphone.trunks") {
 		all = append(all, health.Check{Name: ruleNumbers.Name, Run: f.checkNumbers})

@@ -12,17 +12,18 @@ import (
 	"muster/internal/operation"
 	"muster/internal/phrase"
 	"muster/internal/process/metric"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
 var (
-	alarmEmergency = monitor.DeclareAlarm("softphone-emergency/N", monitor.Warning,
-		"A user dialed an emergency number on the softphone within the last hour. Each attempt has its own alarm. The call was refused, unless `softphone.route_emergency_calls` is on.",
-		"Check that the user has reached help. If the number is an extension, adjust `softphone.emergency_numbers` or `softphone.outside_prefixes`.")
-	alarmFull = monitor.DeclareAlarm("softphone-call-limit", monitor.Warning,
-		"A softphone call was refused within the last hour because the cluster had reached its limit of simultaneous calls.",
-		"Raise `softphone.max_calls` if the trunk has the capacity. If the load is unexpected, check the PBX's call records for toll fraud.")
+	alarmEmergency = health.DeclareAlarm(health.Condition{Name: "softphone-emergency/N", Scope: health.Node, Severity: health.Warning,
+		Title: "A user dialed an emergency number", Page: "integrations/softphone",
+		Effect: "A user dialed an emergency number on the softphone within the last hour. Each attempt has its own alarm. The call was refused, unless `softphone.route_emergency_calls` is on.",
+		Remedy: "Check that the user has reached help. If the number is an extension, adjust `softphone.emergency_numbers` or `softphone.outside_prefixes`."})
+	alarmFull = health.DeclareAlarm(health.Condition{Name: "softphone-call-limit", Scope: health.Node, Severity: health.Warning,
+		Title: "The softphone call limit was reached", Page: "integrations/softphone",
+		Effect: "A softphone call was refused within the last hour because the cluster had reached its limit of simultaneous calls.",
+		Remedy: "Raise `softphone.max_calls` if the trunk has the capacity. If the load is unexpected, check the PBX's call records for toll fraud."})
 
 	textEmergencyRefused = phrase.New("alarm.softphone-emergency", "%s dialed the emergency number %s at %s; the call was refused and the user was told to use a phone")
 	textEmergencyRouted  = phrase.New("alarm.softphone-emergency-routed", "%s dialed the emergency number %s at %s; the call was allowed and carries no location")
@@ -47,7 +48,7 @@ type counters struct {
 type emergencyCall struct {
 	user  jid.JID
 	at    time.Time
-	alarm monitor.Alarm
+	alarm health.Alarm
 }
 
 func (n *counters) ended(c softphone.Call, why softphone.Reason) {
@@ -77,7 +78,7 @@ func (n *counters) addEmergency(latest emergencyCall) {
 	n.emergencyCalls = append(n.emergencyCalls, latest)
 }
 
-func (n *counters) emergencyAlarms() (all []monitor.Alarm) {
+func (n *counters) emergencyAlarms() (all []health.Alarm) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.emergencyCalls = slices.DeleteFunc(n.emergencyCalls, func(c emergencyCall) bool { return time.Since(c.at) >= alarmTime })
@@ -92,16 +93,16 @@ func (f *Feature) noteEmergency(u jid.JID, number string, routed bool) {
 	if routed {
 		text = textEmergencyRouted
 	}
-	name := alarmEmergency + strconv.FormatInt(f.count.emergencies.Add(1), 10)
-	f.count.addEmergency(emergencyCall{u, now, monitor.Alarm{Name: name, Severity: monitor.Warning, Reason: text.Text(u.String(), number, now.UTC().Format(time.RFC3339))}})
+	c := alarmEmergency.Of(strconv.FormatInt(f.count.emergencies.Add(1), 10))
+	f.count.addEmergency(emergencyCall{u, now, c.Alarm(text.Text(u.String(), number, now.UTC().Format(time.RFC3339)))})
 	f.r.Logger().Warn("softphone_emergency_number", "user", u, "number", number, "routed", routed)
 }
 
-// Alarms implements monitor.Reporter.
-func (f *Feature) Alarms() []monitor.Alarm {
+// Alarms implements health.Reporter.
+func (f *Feature) Alarms() []health.Alarm {
 	all := f.count.emergencyAlarms()
 	if f.SoftphoneEnabled() && time.Since(time.Unix(f.count.lastFull.Load(), 0)) < alarmTime {
-		all = append(all, monitor.Alarm{Name: alarmFull, Severity: monitor.Warning, Reason: textFull.Text(f.r.Live().Int(setClusterCalls))})
+		all = append(all, alarmFull.Alarm(textFull.Text(f.r.Live().Int(setClusterCalls))))
 	}
 	return all
 }
@@ -117,7 +118,7 @@ func (f *Feature) Metrics() []metric.Sample {
 	}
 }
 
-var connectionCheck = health.DeclareConnection(health.Connection{Name: "softphone", Title: "Softphone", Severity: health.Critical, Role: operation.HelpDesk,
+var connectionCheck = health.Declare(health.Condition{Name: "softphone", Title: "Softphone", Severity: health.Critical,
 	Effect: "Users may be unable to place or receive phone calls."})
 
 // Checks implements health.Checker.
@@ -125,5 +126,5 @@ func (f *Feature) Checks() []health.Check {
 	if !f.SoftphoneEnabled() {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, "", f.test, struct{}{})}
+	return []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.test, struct{}{})}
 }

@@ -11,9 +11,9 @@ import (
 	"muster/monitor/health"
 )
 
-var ruleSecret = health.Declare(health.Rule{Name: "turn", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
-	Passed: "STUN and TURN: the configuration is complete", Failed: "STUN and TURN: the shared secret is missing",
-	Problem: "Clients are not offered the TURN servers, so calls across NAT may fail.", Fix: "Enter the TURN servers' shared secret."})
+var ruleSecret = health.Declare(health.Condition{Name: "turn", Group: health.Integrations, Severity: health.Warning, Page: "integrations/turn",
+	Passed: "STUN and TURN: the configuration is complete", Title: "STUN and TURN: the shared secret is missing",
+	Effect: "Clients are not offered the TURN servers, so calls across NAT may fail.", Remedy: "Enter the TURN servers' shared secret."})
 
 // Checks implements health.Checker. It checks only the configuration; edges/turn tests the servers.
 func (f *Feature) Checks() []health.Check {

@@ -12,13 +12,13 @@ import (
 	"muster/monitor/health"
 )
 
-var ruleAuthorities = health.Declare(health.Rule{Name: "ca-expired", Group: health.Certificates, Severity: health.Warning, Page: "settings",
-	Failed: "All certificates in the setting %s have expired", Problem: "TLS connections that are verified with these certificates fail.",
-	Fix: "Set the CA's current certificate, or reset the setting."})
+var ruleAuthorities = health.Declare(health.Condition{Name: "ca-expired", Group: health.Certificates, Severity: health.Warning, Page: "settings",
+	Title: "All certificates in the setting %s have expired", Effect: "TLS connections that are verified with these certificates fail.",
+	Remedy: "Set the CA's current certificate, or reset the setting."})
 
-var ruleTrustedCA = health.Declare(health.Rule{Name: "trusted-ca-expired", Group: health.Certificates, Severity: health.Warning, Page: "settings",
-	Failed: "The CA certificate %s in tls.trusted_cas has expired", Problem: "TLS connections to the servers that this CA certifies fail.",
-	Fix: "Add the CA's current certificate to tls.trusted_cas, or remove the expired one."})
+var ruleTrustedCA = health.Declare(health.Condition{Name: "trusted-ca-expired", Group: health.Certificates, Severity: health.Warning, Page: "settings",
+	Title: "The CA certificate %s in tls.trusted_cas has expired", Effect: "TLS connections to the servers that this CA certifies fail.",
+	Remedy: "Add the CA's current certificate to tls.trusted_cas, or remove the expired one."})
 
 // Authorities reports each CA setting whose certificates have all expired. The trust store serves many systems, so each
 // of its CAs is checked separately.

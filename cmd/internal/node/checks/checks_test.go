@@ -1,7 +1,7 @@
 package checks
 
 import (
-	"strings"
+	"fmt"
 	"testing"
 
 	"muster/edges/http/adminapi"
@@ -19,7 +19,7 @@ func TestFailoverIsReportedWithoutAlarm(t *testing.T) {
 
 func TestStoppedServiceNamesTheCommand(t *testing.T) {
 	got := reported("n1", adminapi.Figures{Node: "n1", Services: []adminapi.Service{{Name: "sip", Reason: monitor.ReasonCommanded}}})
-	if len(got) != 1 || !strings.Contains(got[0].Fix, "muster services start sip --node n1") {
+	if len(got) != 1 || fmt.Sprint(got[0].Action) != "&{services.start map[name:sip node:n1] }" {
 		t.Errorf("results: %+v", got)
 	}
 }

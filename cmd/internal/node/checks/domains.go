@@ -6,9 +6,9 @@ import (
 	"muster/monitor/health"
 )
 
-var ruleDomainSetting = health.Declare(health.Rule{Name: "domain-setting", Group: health.Integrations, Severity: health.Warning, Page: "settings",
-	Failed: "The setting %s names an unknown IM domain", Problem: "Logins and user synchronization that depend on this setting can fail.",
-	Fix: "Add the domain, or correct the setting."})
+var ruleDomainSetting = health.Declare(health.Condition{Name: "domain-setting", Group: health.Integrations, Severity: health.Warning, Page: "settings",
+	Title: "The setting %s names an unknown IM domain", Effect: "Logins and user synchronization that depend on this setting can fail.",
+	Remedy: "Add the domain, or correct the setting."})
 
 // DomainSettings reports each setting that names a domain that the cluster does not serve.
 func DomainSettings(r fsm.Reader) (all []health.Result) {

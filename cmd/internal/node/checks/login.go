@@ -26,12 +26,12 @@ var errNoPort = fault.New(fault.Unavailable, "system.check-login", "", "no runni
 const loginTimeout = 5 * time.Second
 
 var (
-	ruleLogin = health.Declare(health.Rule{Name: "login", Group: health.Network, Severity: health.Critical, Page: nodePage,
-		Passed: "%s: login and message delivery work at %s", Failed: "%s: the login check failed at %s",
-		Problem: "This user cannot log in or receive messages at this address.",
-		Fix:     "Resolve the cause of the failed step. If SASL failed, check the password and the account's lockouts."})
-	ruleLoginSkipped = health.Declare(health.Rule{Name: "login-skipped", Group: health.Network, Severity: health.Skipped,
-		Failed: "%s: no login was attempted at %s, to avoid an account lockout"})
+	ruleLogin = health.Declare(health.Condition{Name: "login", Group: health.Network, Severity: health.Critical, Scope: health.Node, Page: nodePage,
+		Passed: "%s: login and message delivery work at %s", Title: "%s: the login check failed at %s",
+		Effect: "This user cannot log in or receive messages at this address.",
+		Remedy: "Resolve the cause of the failed step. If SASL failed, check the password and the account's lockouts."})
+	ruleLoginSkipped = health.Declare(health.Condition{Name: "login-skipped", Group: health.Network, Severity: health.Skipped,
+		Title: "%s: no login was attempted at %s, to avoid an account lockout"})
 )
 
 // Login logs in at each XMPP port of each node, and sends a message to that session. The logins are sequential, so

@@ -19,17 +19,17 @@ const networkTimeout = 3 * time.Second
 const fixDNS = "Add the records that muster domain list --dns prints to your DNS zone."
 
 var (
-	rulePort = health.Declare(health.Rule{Name: "client-port", Group: health.Network, Severity: health.Warning, Page: nodePage,
-		Passed: "%s accepts connections at %s", Failed: "%s does not accept connections at %s",
-		Problem: "This address is advertised to clients, but the checking node cannot connect to it.",
-		Fix:     "Open the port in the firewall. If the address is wrong, correct it in the node's musterd.yaml."})
-	ruleTestDomain = health.Declare(health.Rule{Name: "dns-test-domain", Group: health.Network, Severity: health.Skipped,
-		Failed: "%s is a reserved test domain; DNS check skipped"})
-	ruleRecords = health.Declare(health.Rule{Name: "dns-records", Group: health.Network, Severity: health.Warning,
-		Failed: "No client DNS records found for %s", Problem: "Users must enter the server's host name in their clients.", Fix: fixDNS})
-	ruleTargets = health.Declare(health.Rule{Name: "dns-targets", Group: health.Network, Severity: health.Warning,
-		Passed: "DNS records for %s point to this cluster", Failed: "DNS records for %s do not point to this cluster",
-		Problem: "No DNS target matches a node's advertised address.", Fix: fixDNS})
+	rulePort = health.Declare(health.Condition{Name: "client-port", Group: health.Network, Severity: health.Warning, Scope: health.Node, Page: nodePage,
+		Passed: "%s accepts connections at %s", Title: "%s does not accept connections at %s",
+		Effect: "This address is advertised to clients, but the checking node cannot connect to it.",
+		Remedy: "Open the port in the firewall. If the address is wrong, correct it in the node's musterd.yaml."})
+	ruleTestDomain = health.Declare(health.Condition{Name: "dns-test-domain", Group: health.Network, Severity: health.Skipped,
+		Title: "%s is a reserved test domain; DNS check skipped"})
+	ruleRecords = health.Declare(health.Condition{Name: "dns-records", Group: health.Network, Severity: health.Warning,
+		Title: "No client DNS records found for %s", Effect: "Users must enter the server's host name in their clients.", Remedy: fixDNS})
+	ruleTargets = health.Declare(health.Condition{Name: "dns-targets", Group: health.Network, Severity: health.Warning,
+		Passed: "DNS records for %s point to this cluster", Title: "DNS records for %s do not point to this cluster",
+		Effect: "No DNS target matches a node's advertised address.", Remedy: fixDNS})
 )
 
 // Network checks the addresses that the nodes advertise to clients, and each domain's SRV records.

@@ -12,15 +12,15 @@ import (
 )
 
 var (
-	ruleHomes = health.Declare(health.Rule{Name: "home-nodes", Group: health.Users, Severity: health.Critical, Page: "users",
-		Passed: "Every user has a home node", Failed: "Users have no home node", Problem: "Users who cannot log in: %d.",
-		Fix: `Set the user assignment mode to "Balanced", then rebalance users.`})
-	rulePasswords = health.Declare(health.Rule{Name: "passwords", Group: health.Users, Severity: health.Warning, Page: "users",
-		Passed: "Every user has a password", Failed: "Users have no password", Problem: "Users with neither a password nor LDAP authentication: %d.",
-		Fix: "Set a password on the user's page."})
-	ruleEmails = health.Declare(health.Rule{Name: "email-addresses", Group: health.Users, Severity: health.Warning, Page: "users",
-		Passed: "All email addresses are unique", Failed: "Users share an email address", Problem: "Pairs of users with the same email address: %d.",
-		Fix: "Change the email address of one of the users."})
+	ruleHomes = health.Declare(health.Condition{Name: "home-nodes", Group: health.Users, Severity: health.Critical, Page: "users",
+		Passed: "Every user has a home node", Title: "Users have no home node", Effect: "Users who cannot log in: %d.",
+		Remedy: `Set the user assignment mode to "Balanced", then rebalance users.`})
+	rulePasswords = health.Declare(health.Condition{Name: "passwords", Group: health.Users, Severity: health.Warning, Page: "users",
+		Passed: "Every user has a password", Title: "Users have no password", Effect: "Users with neither a password nor LDAP authentication: %d.",
+		Remedy: "Set a password on the user's page."})
+	ruleEmails = health.Declare(health.Condition{Name: "email-addresses", Group: health.Users, Severity: health.Warning, Page: "users",
+		Passed: "All email addresses are unique", Title: "Users share an email address", Effect: "Pairs of users with the same email address: %d.",
+		Remedy: "Change the email address of one of the users."})
 )
 
 // Users checks every account. usesLDAP reports whether a domain's users can log in through LDAP; it may be nil.
@@ -48,7 +48,7 @@ func Users(state fsm.Reader, usesLDAP func(domain string) bool) health.Check {
 			}
 			return ctx.Err() == nil
 		})
-		result := func(rule health.Rule, names []string) health.Result {
+		result := func(rule health.Condition, names []string) health.Result {
 			return rule.Result(len(names) == 0, len(names)).Because(health.ListUsers(ctx, names))
 		}
 		if ctx.Err() != nil {

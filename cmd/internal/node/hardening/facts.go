@@ -10,24 +10,23 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/storage/encryption"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
 var (
-	ruleDisk = health.Declare(health.Rule{Name: "hardening-disk", Group: groupDisk, Severity: health.Unknown, Page: "settings?search=hardening",
-		Passed: "%s: the data directory and any swap space are encrypted", Failed: "%s: no disk encryption was detected",
-		Problem: "Messages, files and keys are plain text on these disks, unless a hypervisor or SAN encrypts them.",
-		Fix:     "Use LUKS or fscrypt. If the disks are encrypted otherwise, run muster settings set hardening.attest_disk STATEMENT --node %s."})
-	rulePrivate = health.Declare(health.Rule{Name: "hardening-permissions", Group: groupDisk, Severity: health.Critical,
-		Passed: "%s: only the service user can open the data directory", Failed: "%s: other users may be able to open the data directory",
-		Problem: "Whoever can read it has all messages and keys.", Fix: "On %s, run chmod 700 %s."})
-	ruleListeners = health.Declare(health.Rule{Name: "hardening-listeners", Group: groupPorts, Severity: health.Critical,
-		Passed: "%s: no SIP, component, web service or SOCKS5 listener is open to the network without TLS", Failed: "%s: listeners without TLS are open to the network",
-		Problem: "Their traffic can be read and altered.", Fix: "In musterd.yaml on %s, set them to off or to a loopback address, and restart the node."})
-	ruleFirewall = health.Declare(health.Rule{Name: "hardening-firewall", Group: groupPorts, Severity: health.Unknown, Page: "settings?search=hardening",
-		Failed: "%s: the firewall cannot be tested", Problem: "The cluster port may be open to all networks.",
-		Fix: "Restrict it, then run muster settings set hardening.attest_firewall STATEMENT --node %s."})
+	ruleDisk = health.Declare(health.Condition{Name: "hardening-disk", Scope: health.Node, Group: groupDisk, Severity: health.Unknown, Page: "settings?search=hardening",
+		Passed: "%s: the data directory and any swap space are encrypted", Title: "%s: no disk encryption was detected",
+		Effect: "Messages, files and keys are plain text on these disks, unless a hypervisor or SAN encrypts them.",
+		Remedy: "Use LUKS or fscrypt. If the disks are encrypted otherwise, run muster settings set hardening.attest_disk STATEMENT --node %s."})
+	rulePrivate = health.Declare(health.Condition{Name: "hardening-permissions", Scope: health.Node, Group: groupDisk, Severity: health.Critical,
+		Passed: "%s: only the service user can open the data directory", Title: "%s: other users may be able to open the data directory",
+		Effect: "Whoever can read it has all messages and keys.", Remedy: "On %s, run chmod 700 %s."})
+	ruleListeners = health.Declare(health.Condition{Name: "hardening-listeners", Scope: health.Node, Group: groupPorts, Severity: health.Critical,
+		Passed: "%s: no SIP, component, web service or SOCKS5 listener is open to the network without TLS", Title: "%s: listeners without TLS are open to the network",
+		Effect: "Their traffic can be read and altered.", Remedy: "In musterd.yaml on %s, set them to off or to a loopback address, and restart the node."})
+	ruleFirewall = health.Declare(health.Condition{Name: "hardening-firewall", Scope: health.Node, Group: groupPorts, Severity: health.Unknown, Page: "settings?search=hardening",
+		Title: "%s: the firewall cannot be tested", Effect: "The cluster port may be open to all networks.",
+		Remedy: "Restrict it, then run muster settings set hardening.attest_firewall STATEMENT --node %s."})
 )
 
 // Facts are what only a node itself knows.
@@ -38,7 +37,6 @@ type Facts struct {
 	Exposure   string   // the data directory's mode if others have access, or why it could not be read
 	Plaintext  []string // listeners
 	SelfSigned bool     // a server certificate is
-	Alarms     []monitor.Alarm
 }
 
 // Inspect returns the facts of this host and its configuration file.

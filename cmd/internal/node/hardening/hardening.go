@@ -13,7 +13,6 @@ import (
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/phrase"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -26,19 +25,13 @@ const (
 	groupAudit    = "audit"
 )
 
-// The health checks, by Check.Name, and the alarms that belong to the items.
 var (
-	sharedChecks = []string{"tls", "totp", "ldap-revocation", "siem", "siem-delivery"}
-	sharedAlarms = []string{"siem-failed", "siem-events-lost", "crl-failed", "crl-stale"}
-)
-
-var (
-	ruleReported = health.Declare(health.Rule{Name: "hardening-reported", Group: health.Nodes, Severity: health.Unknown, Page: "nodes/%s",
-		Failed: "%s did not report its hardening", Problem: "Its disks and ports are unknown.",
-		Fix: "Start the node, or upgrade it to this release."})
-	ruleCertificates = health.Declare(health.Rule{Name: "hardening-certificates", Group: groupTLS, Severity: health.Critical, Page: "certificates",
-		Passed: "Every node serves a valid certificate from a CA", Failed: "The server certificates are not ready for production",
-		Problem: "Clients may be unable to verify the server.", Fix: "Install a certificate from your CA with muster certs install."})
+	ruleReported = health.Declare(health.Condition{Name: "hardening-reported", Group: health.Nodes, Severity: health.Unknown, Scope: health.Node, Page: "nodes/NODE",
+		Title: "%s did not report its hardening", Effect: "Its disks and ports are unknown.",
+		Remedy: "Start the node, or upgrade it to this release."})
+	ruleCertificates = health.Declare(health.Condition{Name: "hardening-certificates", Group: groupTLS, Severity: health.Critical, Page: "certificates",
+		Passed: "Every node serves a valid certificate from a CA", Title: "The server certificates are not ready for production",
+		Effect: "Clients may be unable to verify the server.", Remedy: "Install a certificate from your CA with muster certs install."})
 
 	textSelfSigned = phrase.New("check.hardening.self-signed", "a certificate is self-signed on %s")
 )
@@ -50,6 +43,7 @@ type Cluster struct {
 	Facts        map[string]Facts // by the name of each node that answered
 	Certificates health.Item      // of the installation checklist
 	Checks       []health.Check   // all health checks
+	Alarms       []health.Alarm   // of the cluster
 	Logger       *slog.Logger
 }
 
@@ -57,7 +51,6 @@ type Cluster struct {
 func Check(ctx context.Context, c Cluster) health.Report {
 	var results []health.Result
 	var selfSigned []string
-	alarms := map[string][]monitor.Alarm{}
 	for _, n := range cluster.Nodes(c.State) {
 		facts, answered := c.Facts[n.Name]
 		if !answered {
@@ -68,14 +61,10 @@ func Check(ctx context.Context, c Cluster) health.Report {
 		if facts.SelfSigned && !n.Witness {
 			selfSigned = append(selfSigned, n.Name)
 		}
-		alarms[n.Name] = slices.DeleteFunc(slices.Clone(facts.Alarms), func(a monitor.Alarm) bool { return !slices.Contains(sharedAlarms, a.Name) })
 	}
 	results = slices.Concat(results, []health.Result{certificates(c.Certificates, selfSigned)}, settingResults(c.State), c.shared(ctx))
-	report := health.NewReport(c.Self, results, alarms)
-	report.Results = slices.DeleteFunc(report.Results, func(r health.Result) bool {
-		return r.Name == health.AlarmResult && r.Status == health.OK // other alarms may be active
-	})
-	return report
+	alarms := slices.DeleteFunc(slices.Clone(c.Alarms), func(a health.Alarm) bool { return !a.Condition().Hardening })
+	return health.NewReport(c.Self, results, alarms)
 }
 
 func certificates(item health.Item, selfSigned []string) health.Result {
@@ -91,7 +80,7 @@ func certificates(item health.Item, selfSigned []string) health.Result {
 
 // shared runs the health checks that test an item. One that was skipped, as for the caller's role, proves nothing.
 func (c Cluster) shared(ctx context.Context) []health.Result {
-	checks := slices.DeleteFunc(slices.Clone(c.Checks), func(one health.Check) bool { return !slices.Contains(sharedChecks, one.Name) })
+	checks := slices.DeleteFunc(slices.Clone(c.Checks), func(one health.Check) bool { return !one.Hardening })
 	results := health.Run(ctx, c.Logger, checks)
 	for i := range results {
 		if results[i].Status == health.Skipped {

@@ -15,7 +15,6 @@ import (
 	"muster/fsm/fsmtest"
 	"muster/internal/operation"
 	"muster/log"
-	"muster/monitor"
 	"muster/monitor/health"
 )
 
@@ -76,11 +75,12 @@ func TestSettings(t *testing.T) {
 
 func TestNothingPassesWithoutEvidence(t *testing.T) {
 	c := hardened(t, attestDisk+"=for all nodes")
-	c.Facts["n1"] = Facts{Unproven: []string{"/data (sda)"}, Alarms: []monitor.Alarm{{Name: "disk-space"}, {Name: "siem-events-lost", Severity: monitor.Critical}}}
+	c.Facts["n1"] = Facts{Unproven: []string{"/data (sda)"}}
+	c.Alarms = []health.Alarm{{Name: "disk-space"}, {Name: "siem-events-lost", Severity: health.Critical}}
 	expect(t, c, "alarm critical; disk unknown /data (sda)")
 
-	c.Facts, c.Certificates = nil, health.Item{State: health.ItemUnknown}
-	c.Checks = []health.Check{{Name: "siem", Role: operation.HelpDesk}, {Name: "unrelated", Run: func(context.Context) ([]health.Result, error) { return nil, os.ErrInvalid }}}
+	c.Facts, c.Alarms, c.Certificates = nil, nil, health.Item{State: health.ItemUnknown}
+	c.Checks = []health.Check{{Name: "siem", Hardening: true, Role: operation.HelpDesk}, {Name: "unrelated", Run: func(context.Context) ([]health.Result, error) { return nil, os.ErrInvalid }}}
 	expect(t, c, "reported unknown; certificates unknown; not-permitted unknown")
 }
 

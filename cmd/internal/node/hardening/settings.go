@@ -15,32 +15,32 @@ import (
 const minPasswordLength = 12 // characters, as in PCI DSS 4.0
 
 var (
-	ruleStorage = health.Declare(health.Rule{Name: "hardening-storage", Group: groupDisk, Severity: health.Unknown, Page: "settings?search=hardening",
-		Failed: "The encryption of external storage cannot be tested (%s)", Problem: "Muster stores messages or files there as plain text.",
-		Fix: "Encrypt that storage, then run muster settings set hardening.attest_storage STATEMENT."})
-	ruleOutbound = health.Declare(health.Rule{Name: "hardening-outbound", Group: groupTLS, Severity: health.Critical, Page: "settings",
-		Passed: "No setting selects an unencrypted connection to another host", Failed: "Settings select unencrypted connections to other hosts",
-		Problem: "Their traffic can be read and altered.", Fix: "Choose the encrypted form in each of these settings."})
-	ruleDialback = health.Declare(health.Rule{Name: "hardening-dialback", Group: groupTLS, Severity: health.Critical, Page: "settings?search=federation.trust",
-		Passed: "Federated servers require a trusted certificate", Failed: "Federated servers can authenticate with dialback",
-		Problem: "Whoever can forge DNS responses can pose as a remote domain.", Fix: "Set federation.trust to certificate."})
-	ruleNoCRL = health.Declare(health.Rule{Name: "hardening-no-crl", Group: groupTLS, Severity: health.Skipped,
-		Failed: "Certificate revocation is not checked, because tls.crls is empty"})
-	rulePasswords = health.Declare(health.Rule{Name: "hardening-passwords", Group: groupAccounts, Severity: health.Critical, Page: "settings?search=account.min_password_length",
-		Passed: "New passwords require at least %d characters", Failed: "New passwords can have fewer than %d characters",
-		Problem: "Short passwords can be guessed.", Fix: "Set account.min_password_length to %d or more."})
-	ruleSessions = health.Declare(health.Rule{Name: "hardening-sessions", Group: groupAccounts, Severity: health.Critical, Page: "settings?search=account.end_sessions_on_password",
-		Passed: "A password change ends the user's sessions", Failed: "Sessions survive a password change",
-		Problem: "A lost device stays logged in.", Fix: "Set account.end_sessions_on_password to true."})
-	ruleRegistration = health.Declare(health.Rule{Name: "hardening-registration", Group: groupAccounts, Severity: health.Critical, Page: "settings?search=register.enabled",
-		Passed: "In-band registration is off", Failed: "In-band registration is on",
-		Problem: "Anyone who reaches the client port can create an account.", Fix: "Set register.enabled to false."})
-	ruleTOTP = health.Declare(health.Rule{Name: "hardening-totp", Group: groupAccounts, Severity: health.Warning, Page: "settings?search=console.require_totp",
-		Passed: "Every role requires a second factor", Failed: "Not every role requires a second factor",
-		Problem: "A stolen password can open the web console.", Fix: "Set console.require_totp to all."})
-	ruleSIEM = health.Declare(health.Rule{Name: "hardening-siem", Group: groupAudit, Severity: health.Critical, Page: "integrations/siem",
-		Passed: "The audit export to a SIEM is on", Failed: "The audit export to a SIEM is off",
-		Problem: "Audit entries exist only in the cluster, which deletes the oldest.", Fix: "Set siem.server, then run muster test siem."})
+	ruleStorage = health.Declare(health.Condition{Name: "hardening-storage", Group: groupDisk, Severity: health.Unknown, Page: "settings?search=hardening",
+		Title: "The encryption of external storage cannot be tested (%s)", Effect: "Muster stores messages or files there as plain text.",
+		Remedy: "Encrypt that storage, then run muster settings set hardening.attest_storage STATEMENT."})
+	ruleOutbound = health.Declare(health.Condition{Name: "hardening-outbound", Group: groupTLS, Severity: health.Critical, Page: "settings",
+		Passed: "No setting selects an unencrypted connection to another host", Title: "Settings select unencrypted connections to other hosts",
+		Effect: "Their traffic can be read and altered.", Remedy: "Choose the encrypted form in each of these settings."})
+	ruleDialback = health.Declare(health.Condition{Name: "hardening-dialback", Group: groupTLS, Severity: health.Critical, Page: "settings?search=federation.trust",
+		Passed: "Federated servers require a trusted certificate", Title: "Federated servers can authenticate with dialback",
+		Effect: "Whoever can forge DNS responses can pose as a remote domain.", Remedy: "Set federation.trust to certificate."})
+	ruleNoCRL = health.Declare(health.Condition{Name: "hardening-no-crl", Group: groupTLS, Severity: health.Skipped,
+		Title: "Certificate revocation is not checked, because tls.crls is empty"})
+	rulePasswords = health.Declare(health.Condition{Name: "hardening-passwords", Group: groupAccounts, Severity: health.Critical, Page: "settings?search=account.min_password_length",
+		Passed: "New passwords require at least %d characters", Title: "New passwords can have fewer than %d characters",
+		Effect: "Short passwords can be guessed.", Remedy: "Set account.min_password_length to %d or more."})
+	ruleSessions = health.Declare(health.Condition{Name: "hardening-sessions", Group: groupAccounts, Severity: health.Critical, Page: "settings?search=account.end_sessions_on_password",
+		Passed: "A password change ends the user's sessions", Title: "Sessions survive a password change",
+		Effect: "A lost device stays logged in.", Remedy: "Set account.end_sessions_on_password to true."})
+	ruleRegistration = health.Declare(health.Condition{Name: "hardening-registration", Group: groupAccounts, Severity: health.Critical, Page: "settings?search=register.enabled",
+		Passed: "In-band registration is off", Title: "In-band registration is on",
+		Effect: "Anyone who reaches the client port can create an account.", Remedy: "Set register.enabled to false."})
+	ruleTOTP = health.Declare(health.Condition{Name: "hardening-totp", Group: groupAccounts, Severity: health.Warning, Page: "settings?search=console.require_totp",
+		Passed: "Every role requires a second factor", Title: "Not every role requires a second factor",
+		Effect: "A stolen password can open the web console.", Remedy: "Set console.require_totp to all."})
+	ruleSIEM = health.Declare(health.Condition{Name: "hardening-siem", Group: groupAudit, Severity: health.Critical, Page: "integrations/siem",
+		Passed: "The audit export to a SIEM is on", Title: "The audit export to a SIEM is off",
+		Effect: "Audit entries exist only in the cluster, which deletes the oldest.", Remedy: "Set siem.server, then run muster test siem."})
 )
 
 // Settings by name, since their declarations belong to features and edges.

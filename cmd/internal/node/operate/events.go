@@ -8,9 +8,9 @@ import (
 	"muster/edges/http/adminapi"
 )
 
-// Alarms returns this node's active alarms and their history.
+// Alarms returns the cluster's active alarms, and their history as this node has seen it.
 func (o *Operator) Alarms(context.Context) (adminapi.Alarms, error) {
-	return adminapi.Alarms{Node: o.p.Name, Active: o.p.Alarms.Active(), History: o.p.Alarms.History()}, nil
+	return adminapi.Alarms{Node: o.p.Name, Active: o.p.Alarms.Active(), Silent: o.p.Alarms.Silent(), History: o.p.Alarms.History()}, nil
 }
 
 // events returns the current value of each event of the stream.

@@ -15,7 +15,8 @@ func (o *Operator) CheckHardening(ctx context.Context) (health.Report, error) {
 		return health.Report{}, fault.New(fault.Unavailable, "system.check-hardening", o.p.Name,
 			"this node runs no features, so it cannot test their hardening; run the check on a node that is not a witness")
 	}
-	c := hardening.Cluster{Self: o.p.Name, State: o.p.State, Facts: o.p.Hardening(ctx), Certificates: o.p.Checklist.Certificates(ctx), Logger: o.p.Logger}
+	o.p.HearAlarms()
+	c := hardening.Cluster{Self: o.p.Name, Alarms: o.p.Alarms.Active(), State: o.p.State, Facts: o.p.Hardening(ctx), Certificates: o.p.Checklist.Certificates(ctx), Logger: o.p.Logger}
 	for _, checker := range o.p.Checkers() {
 		c.Checks = append(c.Checks, checker.Checks()...)
 	}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -19,8 +18,10 @@ import (
 // snapshotTimeout limits the wait for the nodes' states.
 const snapshotTimeout = 4 * time.Second
 
-var ruleWitness = health.Declare(health.Rule{Name: "witness", Group: health.Integrations, Severity: health.Skipped,
-	Failed: "This node is a witness, which only votes, so it does not check features and integrations; run muster check on another node"})
+var ruleWitness = health.Declare(health.Condition{Name: "witness", Group: health.Integrations, Severity: health.Skipped,
+	Title: "This node is a witness, which only votes, so it does not check features and integrations; run muster check on another node"})
+
+var ruleNoAlarm = health.Declare(health.Condition{Name: health.AlarmResult, Group: health.AlarmGroup, Passed: "No alarm is active"})
 
 // Checklist is the feature that owns the installation checklist.
 type Checklist interface {
@@ -75,16 +76,17 @@ func (o *Operator) checkCluster(ctx context.Context, user jid.JID, password stri
 	}
 	results = append(results, health.Run(ctx, o.p.Logger, list)...)
 
-	alarms := o.p.NodeAlarms(ctx) // last, to include those raised meanwhile
-	alarms[o.p.Name] = o.p.Alarms.Active()
-	for node, raised := range alarms { // this alarm lags behind the state, which checks.Failovers has judged
-		alarms[node] = slices.DeleteFunc(raised, func(a monitor.Alarm) bool {
-			name, failedOver := strings.CutPrefix(a.Name, monitor.AlarmFailedOver)
-			return failedOver && !slices.ContainsFunc(results, func(r health.Result) bool { return r.Subject == name && r.Status.Bad() })
-		})
+	o.p.HearAlarms() // last, to include those raised meanwhile
+	silent := o.p.Alarms.Silent()
+	alarms := slices.DeleteFunc(o.p.Alarms.Active(), func(a health.Alarm) bool {
+		// This alarm lags behind the state, which checks.Failovers has judged.
+		failing := func(r health.Result) bool { return r.Status.Bad() && a.Affects(r.Subject) }
+		return a.Is(monitor.AlarmFailedOver) && !slices.ContainsFunc(results, failing)
+	})
+	if len(alarms)+len(silent) == 0 {
+		results = append(results, ruleNoAlarm.Result(true))
 	}
-
-	report := health.NewReport(o.p.Name, append(checks.Nodes(s, alarms), results...), alarms)
+	report := health.NewReport(o.p.Name, append(checks.Nodes(s, silent), results...), alarms)
 	listing.Wait()
 	report.Checklist = items
 	return report, nil

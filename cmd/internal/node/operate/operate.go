@@ -99,7 +99,7 @@ type Parts struct {
 	PeerRosters  PeerRosters  // nil: no peer clusters
 	LDAPAccounts LDAPAccounts // nil: no LDAP
 	Runner       Services
-	Alarms       *monitor.Alarms
+	Alarms       *health.Alarms
 	Certificates func() []adminapi.Certificate // that the node uses, that of clients first
 	Reload       func() error
 	Run          func(ctx context.Context, name string) (any, error) // an operation, without any input; nil: none can
@@ -133,7 +133,7 @@ type Parts struct {
 	Drain      func(ctx context.Context, node uint32, on bool) error // begins or ends the drain of a node's clients
 
 	Checkers     func() []health.Checker                              // the features and edges that have checks
-	NodeAlarms   func(ctx context.Context) map[string][]monitor.Alarm // by the name of each node that answers
+	HearAlarms   func()                                               // asks all nodes for their alarms now
 	Checklist    Checklist                                            // may be nil
 	Hardening    func(ctx context.Context) map[string]hardening.Facts // by the name of each node that answers
 	CheckNetwork bool                                                 // checks may connect to the nodes' client ports and query DNS

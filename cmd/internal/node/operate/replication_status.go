@@ -172,7 +172,8 @@ func (o *Operator) Replication(ctx context.Context) (adminapi.Replication, error
 	info, _ := cluster.Get(o.p.State)
 	control := o.logReplication(o.p.Replication.Name(), healths[0], info)
 	out := adminapi.Replication{Time: time.Now(), Node: o.p.Name, Cluster: info.Name, Version: o.p.Release, Leader: control.Leader, State: stateGood,
-		Tables: control.Tables, Equal: control.Equal, Differ: control.Differ, Nodes: control.Nodes, Logs: o.others(healths, info)}
+		Tables: control.Tables, Equal: control.Equal, Differ: control.Differ, Nodes: control.Nodes, Logs: o.others(healths, info),
+		Alarms: o.p.Alarms.Active(), Silent: o.p.Alarms.Silent()}
 	for i, l := range append([]adminapi.LogReplication{control}, out.Logs...) {
 		if problem := ownProblem(healths[i], o.p.Self); problem != "" {
 			out.Problems = append(out.Problems, l.Log+" log: "+problem)
@@ -302,7 +303,8 @@ func (o *Operator) Status(ctx context.Context) (adminapi.Status, error) {
 	info, _ := cluster.Get(o.p.State)
 	s := adminapi.Status{Node: o.p.Name, Version: o.p.Release, FIPSModule: fips.Module(), Cluster: info.Name, ClusterID: info.ID,
 		Domains: config.Domains(o.p.State), Users: user.Count(o.p.State), Sessions: o.p.Presence.Count(), Mode: cluster.Mode(o.p.State),
-		Groups: o.groups(), Nodes: o.nodes(healths[0], info), Logs: o.others(healths, info), Certs: o.p.Certificates(), Alarms: o.p.Alarms.Active()}
+		Groups: o.groups(), Nodes: o.nodes(healths[0], info), Logs: o.others(healths, info), Certs: o.p.Certificates(),
+		Alarms: o.p.Alarms.Active(), Silent: o.p.Alarms.Silent()}
 	if o.p.DiskForecast != nil {
 		s.Disk = o.p.DiskForecast()
 	}

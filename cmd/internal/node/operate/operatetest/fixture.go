@@ -7,7 +7,6 @@ import (
 	"errors"
 	"io"
 	"log/slog"
-	"maps"
 	"os"
 	"sync"
 	"testing"
@@ -43,7 +42,7 @@ type World struct {
 	Witness  bool   // node1 reports the verdict of a witness
 	Rig      *fsmtest.Rig
 	Operator *operate.Operator
-	Alarms   *monitor.Alarms
+	Alarms   *health.Alarms
 	Services []monitor.ServiceStatus
 	Health   []replication.NodeHealth
 	Report   replication.Report
@@ -65,8 +64,8 @@ type World struct {
 	Actors map[string]bool // who proposed
 
 	Checkers   []health.Checker
-	Figures    []adminapi.Figures         // of the other nodes
-	NodeAlarms map[string][]monitor.Alarm // likewise
+	Figures    []adminapi.Figures        // of the other nodes
+	NodeAlarms map[string][]health.Alarm // likewise
 }
 
 // Log is what the nodes say of a log beside the control log.
@@ -104,7 +103,7 @@ func New(tb testing.TB) *World {
 
 // NewAt returns a world at a cluster version; node2 can run no higher one.
 func NewAt(tb testing.TB, version log.ClusterVersion) *World {
-	w := &World{Messages: Log{Digests: replication.Report{Equal: true}}, Rig: fsmtest.New(tb, modules.Control()...), Alarms: monitor.NewAlarms(slog.New(slog.DiscardHandler)), Actors: map[string]bool{}}
+	w := &World{Messages: Log{Digests: replication.Report{Equal: true}}, Rig: fsmtest.New(tb, modules.Control()...), Alarms: health.NewAlarms("node1", slog.New(slog.DiscardHandler)), Actors: map[string]bool{}}
 	w.Services = []monitor.ServiceStatus{
 		{Name: operate.Essential, State: monitor.Started, Since: fsmtest.Start},
 		{Name: "client-connections", State: monitor.Starting, Reason: "waits for the control log", Since: fsmtest.Start},
@@ -143,10 +142,16 @@ func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 			return append([]adminapi.Figures{{Node: "node1", Started: fsmtest.Start, Certificates: w.Certificates}}, w.Figures...)
 		},
 		Checkers: func() []health.Checker { return w.Checkers },
-		NodeAlarms: func(context.Context) map[string][]monitor.Alarm {
-			all := map[string][]monitor.Alarm{}
-			maps.Copy(all, w.NodeAlarms)
-			return all
+		HearAlarms: func() {
+			members := map[string]bool{}
+			for _, n := range cluster.Nodes(w.Rig.M) {
+				members[n.Name] = n.Up
+			}
+			var answers []health.Statement
+			for node, alarms := range w.NodeAlarms {
+				answers = append(answers, health.Statement{Node: node, Active: alarms})
+			}
+			w.Alarms.Hear(members, answers)
 		},
 		Seal: func(_, secret string) ([]byte, error) { return []byte(secret), nil },
 		Open: func(name string) (string, error) {
