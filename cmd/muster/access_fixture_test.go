@@ -25,6 +25,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/security/certs"
 	"muster/router"
 	"muster/router/stanza"
 )
@@ -43,6 +44,7 @@ type accessRig struct {
 	node   *node.Node
 	x      *operation.Executor
 	config bootstrap.Config
+	ca     *certs.CA
 	https  *http.Transport
 	actors []*actor
 }
@@ -65,7 +67,7 @@ func (r *accessRig) check(err error) {
 func newAccessRig(t *testing.T) *accessRig {
 	c, ca := nodetest.NewCluster(t)
 	c.Edges = nil
-	r := &accessRig{t: t, https: nodetest.Transport(&tls.Config{RootCAs: ca.Pool(), ServerName: nodetest.Domain})}
+	r := &accessRig{t: t, ca: ca, https: nodetest.Transport(&tls.Config{RootCAs: ca.Pool(), ServerName: nodetest.Domain})}
 	r.node = nodetest.StartReady(t, node.Open, node.Options{Config: c, Logger: nodetest.Logger(), Features: modules.Features(""), Edges: modules.Edges()})
 	r.await("the node to announce its listeners", func() bool { return maps.Equal(cluster.Nodes(r.node.State())[0].Addrs, c.Listeners()) })
 	r.x, r.config = r.node.Router().Executor(), c

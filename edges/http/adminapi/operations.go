@@ -84,7 +84,7 @@ var (
 // Operations that monitoring systems poll or follow.
 var (
 	OpAlarmList = operation.Declare[operation.None, Alarms]("alarm.list", operation.Reader,
-		"List active and recent alarms.",
+		"List the active alarms of all nodes, and recent ones.",
 		operation.Route("GET /alarms"))
 	OpClusterEvents = operation.Declare[operation.None, []Event]("cluster.events", operation.Reader,
 		"Stream status, ha and alarms as server-sent events whenever they change. Reconnect when the stream ends.",
