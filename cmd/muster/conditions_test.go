@@ -256,7 +256,7 @@ func TestActionRunsOnTheAffectedNode(t *testing.T) {
 		if _, page := post(n1.actors[0], link); !strings.Contains(page, "was sent from n2") {
 			t.Errorf("the test did not run on n2: %s", page)
 		}
-		if e := n1.lastEntry(); e.What != "alarm.test" || e.Actor != n1.actors[0].jid {
+		if e := n1.lastEntry(); e.Operation != "alarm.test" || e.Actor != n1.actors[0].jid {
 			t.Errorf("the last audit entry is %+v", e)
 		}
 
