@@ -113,6 +113,7 @@ type Node struct {
 
 	health    healthCache
 	services  services
+	imbalance imbalance
 	fenced    chan struct{}                   // a word that this node was declared down
 	advanced  jobs.Signal                     // either log has applied a record or a snapshot
 	moved     chan struct{}                   // a word that a member came, went or has another address

@@ -13,7 +13,7 @@ const ratedUsers = 12_500
 
 var ruleRating = health.Declare(health.Condition{Name: "node-rating", Group: health.Nodes, Severity: health.Warning, Scope: health.Node, Page: nodePage,
 	Title: "%s is the home node of %d users, more than it is rated for", Effect: "The node, or its backup node after a failover, can be overloaded.",
-	Cause:  "A node is rated for 12,500 users with high availability, and for 25,000 without. Users stay on their home node when nodes are added, as after a restore.",
+	Cause:  "A node is rated for 12,500 users with high availability, and for 25,000 without. A new node gets users automatically only in balanced mode, and no pinned users.",
 	Remedy: "Run muster assign rebalance. If the users are evenly assigned, add a node."})
 
 // Rating reports the nodes that have more users than their rating. If the cluster has too few nodes for that, a node
