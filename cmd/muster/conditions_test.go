@@ -9,7 +9,6 @@ import (
 	"net/url"
 	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
@@ -67,7 +66,9 @@ type alarmView struct {
 
 const testSubject = "of-the-test" // no node raises or clears an alarm with this subject
 
-func reasonOf(c health.Condition) string { return "raised by the test as " + c.Kind() + "!" }
+func reasonOf(c health.Condition) string { return "Raised by the test as " + c.Kind() + "!" }
+
+func titleOf(c health.Condition) string { return c.Result(false).Title }
 
 // nameOnOthers is the name that n3's alarm has on the other nodes.
 func nameOnOthers(c health.Condition) string {
@@ -102,11 +103,11 @@ func alarmViews(conditions []health.Condition) []alarmView {
 		{"/api/check", get("/api/check"), checked, reasonOf},
 		{"/health/replication", get("/health/replication"), every, nameOnOthers},
 		{"/metrics", get("/metrics"), every, nameOnOthers},
-		{"the overview", page(""), every, nameOnOthers},
+		{"the overview", page(""), every, titleOf},
 		{"the alarms page", page("alarms"), every, reasonOf},
 		{"the troubleshooter", page("checks"), checked, reasonOf},
 		{"the hardening page", page("hardening"), hardening, reasonOf},
-		{"the node's page", page("nodes/n3"), func(c health.Condition) bool { return c.Scope == health.Node }, nameOnOthers},
+		{"the node's page", page("nodes/n3"), func(c health.Condition) bool { return c.Scope == health.Node }, titleOf},
 	}
 
 	pages := map[string]bool{}
@@ -115,7 +116,7 @@ func alarmViews(conditions []health.Condition) []alarmView {
 	}
 	for _, path := range slices.Sorted(maps.Keys(pages)) {
 		if pages[path] {
-			views = append(views, alarmView{path, page(path), func(c health.Condition) bool { return c.Page == path }, nameOnOthers})
+			views = append(views, alarmView{path, page(path), func(c health.Condition) bool { return c.Page == path }, reasonOf})
 		}
 	}
 	return views
@@ -126,21 +127,18 @@ func (r *accessRig) alarms() (got adminapi.Alarms) {
 	return got
 }
 
-// notifications records the last state that a webhook has received for each condition's alarm.
-func (r *accessRig) notifications() func(health.Condition) string {
-	var states sync.Map
-	hook := nodetest.HTTPServer(r.t, http.HandlerFunc(func(_ http.ResponseWriter, req *http.Request) {
-		var m notify.Message
-		if err := json.NewDecoder(req.Body).Decode(&m); err == nil {
-			states.Store(health.Lookup(m.Name).ID(), m.State+" "+strings.Join(m.Nodes, " "))
-		}
-	}))
-	r.set("notify.after", "0s")
-	r.set("notify.webhook", hook.URL)
-	return func(c health.Condition) string {
-		state, _ := states.Load(c.ID())
-		return fmt.Sprint(state)
+// notifications returns the last event that is queued for the alarm destinations, with its nodes, by Condition.ID.
+func (r *accessRig) notifications() map[string]string {
+	out, err := r.try("alarm.history", object{"limit": 1000})
+	r.check(err)
+	var history notify.History
+	r.check(json.Unmarshal(out, &history))
+
+	last := map[string]string{}
+	for _, e := range slices.Backward(history.Events) {
+		last[health.Lookup(e.Alarm).ID()] = e.Event + " " + strings.Join(e.Nodes, " ")
 	}
+	return last
 }
 
 // TestEveryConditionOnEveryInterface raises all declared alarms on n3, finds each on the other nodes, and then its end.
@@ -148,7 +146,8 @@ func TestEveryConditionOnEveryInterface(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		n1 := newAccessRig(t)
 		n2, n3 := n1.join("n2"), n1.join("n3")
-		notified := n1.notifications()
+		n1.set("notify.after", "0s")
+		n1.set("notify.maintenance_time", "0s") // for the nodes that have just joined
 
 		var conditions []health.Condition
 		for _, c := range declaredAlarms() {
@@ -159,9 +158,10 @@ func TestEveryConditionOnEveryInterface(t *testing.T) {
 		}
 
 		expect := func(active bool, state string) {
-			time.Sleep(5 * time.Minute) // a webhook gets one notification at a time
+			time.Sleep(20 * time.Second) // the leader records 50 notifications every 2 seconds
+			notified := n2.notifications()
 			for _, c := range conditions {
-				if got := notified(c); got != state+" n3" {
+				if got := notified[c.ID()]; got != state+" n3" {
 					t.Errorf("the last notification of %s is %q, want %q from n3", c.ID(), got, state)
 				}
 			}
@@ -244,7 +244,7 @@ func TestActionRunsOnTheAffectedNode(t *testing.T) {
 	nodetest.Run(t, func(t *testing.T) {
 		n1 := newAccessRig(t)
 		n2 := n1.join("n2")
-		n1.notifications()
+		n1.set("notify.webhook", nodetest.HTTPServer(t, http.HandlerFunc(func(http.ResponseWriter, *http.Request) {})).URL)
 
 		n2.node.Alarms().Raise(health.Lookup("notify-failed/webhook").Alarm("raised by the test"))
 		const link = "do/alarm.test?channel=webhook&run_on=n2"

@@ -119,7 +119,8 @@ var (
 		operation.Confirms("{node} is failed over; muster ha fallback {node} brings its users back"))
 	OpHAFallback = operation.Declare[ByNode, Done]("ha.fallback", operation.Administrator,
 		"Return a node's users to it.",
-		operation.Route("POST /ha/{node}/fallback"), operation.Changes)
+		operation.Route("POST /ha/{node}/fallback"), operation.Changes, operation.Command,
+		operation.Confirms("the users of {node} are returning"))
 )
 
 // OpSystemCheckHardening is muster check --hardening.
