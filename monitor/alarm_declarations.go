@@ -65,15 +65,15 @@ var (
 		Effect: "The server certificate is expiring, invalid or unreadable. If only one domain's certificate is affected, the alarm is named `certificate/NAME`.",
 		Remedy: "Install a valid certificate with `muster certs install`, or replace the files. No restart is needed."})
 	AlarmDown = health.DeclareAlarm(health.Condition{Name: FaultNode + "/NODE", Scope: health.Cluster, Severity: health.Critical,
-		Title: "Node %s is down", Passed: "%s is reachable", Group: health.Nodes, Page: "nodes/NODE",
-		Effect: "The node has missed its heartbeats, or is running but withdrawn from service. Its users fail over if they have a backup node.",
+		Title: "Node %s is down", Check: "node-reachable", Passed: "%s is reachable", Group: health.Nodes, Page: "nodes/NODE",
+		Effect: "The node has missed its heartbeats, or a fault has withdrawn it from service. Its users fail over if they have a backup node.",
 		Remedy: "Start `musterd` on the node, or remove the node with `muster node remove`. A withdrawn node returns to service automatically once you fix the reported cause."})
 	alarmLink = health.DeclareAlarm(health.Condition{Name: FaultLink + "/NODE+NODE", Scope: health.Cluster, Severity: health.Critical,
-		Title: "The link between %s and %s is down", Page: "nodes",
+		Title: "The link between %s and %s is down", Check: "node-link", Group: health.Nodes, Page: "nodes",
 		Effect: "Two running nodes cannot reach each other's cluster port, in one or both directions. One of the two nodes stops serving users. A witness node is not affected as long as it can reach the Raft leader.",
 		Remedy: "Repair the network or the firewall rules between the two nodes. Recovery is automatic."})
 	alarmSlowDisk = health.DeclareAlarm(health.Condition{Name: FaultDisk + "/NODE", Scope: health.Cluster, Severity: health.Critical,
-		Title: "The disk of %s is slow", Page: "nodes/NODE",
+		Title: "The disk of %s is slow", Group: health.Nodes, Page: "nodes/NODE",
 		Effect: "The node's disk is slow: three of its last eight Raft log writes took half a second or more. If another node's disk is healthy, the slow node transfers Raft leadership, reports itself as not ready and fails over its users.",
 		Remedy: "Check the node's storage. The alarm clears 30 seconds after writes are fast again."})
 	alarmStalled = health.DeclareAlarm(health.Condition{Name: FaultStall + "/NODE", Scope: health.Cluster, Severity: health.Critical,
@@ -85,11 +85,11 @@ var (
 		Effect: "The node's clock is more than a minute from those of the majority, so the node is withdrawn from service. If no majority of the clocks agree, all nodes keep serving and raise this alarm.",
 		Remedy: "Correct the clock and check NTP. No restart is needed."})
 	alarmCPU = health.DeclareAlarm(health.Condition{Name: FaultCPU + "/NODE", Scope: health.Cluster, Severity: health.Warning,
-		Title: "Node %s is short of CPU time", Page: "nodes/NODE",
+		Title: "Node %s is short of CPU time", Group: health.Nodes, Page: "nodes/NODE",
 		Effect: "The node's process repeatedly waits 100 ms or more for a processor. Chat is slow, logins are admitted more slowly, and the cluster takes longer to declare the node down.",
 		Remedy: "Check the load on the host and its other VMs, and compare the node's CPUs with `muster size`. The alarm clears 30 seconds after the shortage."})
 	alarmBehind = health.DeclareAlarm(health.Condition{Name: FaultBehind + "/NODE", Scope: health.Cluster, Severity: health.Warning,
-		Title: "Node %s is behind in replication", Page: "nodes/NODE",
+		Title: "Node %s is behind in replication", Group: health.Nodes, Page: "nodes/NODE",
 		Effect: "Replication to the node lags by at least 10 seconds. The node is not ready until it has caught up. Its users fail over, unless a CPU shortage explains the lag.",
 		Remedy: "Follow progress with `muster node wait` on that node. If the lag does not shrink, check the node's disk and its network link to the Raft leader."})
 )

@@ -39,7 +39,7 @@ func testCheckExitStatuses(t *testing.T) {
 	s.w.NodeAlarms["node2"] = []health.Alarm{{Name: "backup-failed", Severity: health.Warning}}
 	expect(1, "WARNING: Backup failed (alarm backup-failed on node2)")
 	s.w.Health[1].Reachable = false
-	expect(2, "CRITICAL: Node node2 is down")
+	expect(2, "CRITICAL: node2 is not responding")
 	expect(2, "{", "--json")
 	expect(3, "", "--no-such-flag")
 	s.data = t.TempDir()

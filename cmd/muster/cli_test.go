@@ -384,7 +384,7 @@ func TestAlarms(t *testing.T) { nodetest.Run(t, testAlarms) }
 
 func testAlarms(t *testing.T) {
 	s := newShell(t)
-	contains(t, s.must("alarms"), "no alarm on node1")
+	contains(t, s.must("alarms"), "no alarm on any node")
 	s.w.Alarms.Raise(health.Alarm{Name: "node-down/node2", Severity: health.Critical, Reason: "start it"})
 	contains(t, s.must("alarms"), "node-down/node2", "critical", "start it")
 	s.w.Alarms.Clear("node-down/node2")

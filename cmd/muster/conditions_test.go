@@ -19,6 +19,7 @@ import (
 	"muster/feature/operations/notify"
 	"muster/fsm/cluster"
 	"muster/internal/operation"
+	"muster/internal/testutil/slow"
 	"muster/monitor"
 	"muster/monitor/health"
 	"muster/replication/pki"
@@ -143,6 +144,7 @@ func (r *accessRig) notifications() map[string]string {
 
 // TestEveryConditionOnEveryInterface raises all declared alarms on n3, finds each on the other nodes, and then its end.
 func TestEveryConditionOnEveryInterface(t *testing.T) {
+	slow.Test(t)
 	nodetest.Run(t, func(t *testing.T) {
 		n1 := newAccessRig(t)
 		n2, n3 := n1.join("n2"), n1.join("n3")

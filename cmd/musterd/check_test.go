@@ -86,7 +86,7 @@ func testCheckCoversEveryNode(t *testing.T) {
 		return report
 	}
 	r.nodes[1].Alarms().Raise(health.Alarm{Name: "local-only", Severity: health.Warning, Reason: "not relayed"})
-	if report := check(); !report.Status.Bad() || !slices.ContainsFunc(report.Results, func(one health.Result) bool { return one.Title == "Alarm local-only is active on n2" }) {
+	if report := check(); !report.Status.Bad() || !slices.ContainsFunc(report.Results, func(one health.Result) bool { return one.Title == "local-only (alarm local-only on n2)" }) {
 		t.Errorf("another node's alarm is missing: %+v", report)
 	}
 	r.nodes[2].Kill()

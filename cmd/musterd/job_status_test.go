@@ -28,7 +28,7 @@ func awaitJobState(t *testing.T, h *nodetest.Host, job, state string) string {
 		var list jobstatus.List
 		listErr := h.Do("job.list", jobstatus.Query{Job: job}, &list)
 		results, checkErr := nodetest.FeatureOf[*jobstatus.Feature](h).Checks()[0].Run(t.Context())
-		warns := slices.ContainsFunc(results, func(r health.Result) bool { return r.Status.Bad() && strings.Contains(r.Problem, job) })
+		warns := slices.ContainsFunc(results, func(r health.Result) bool { return r.Status.Bad() && r.Subject == job })
 		for _, j := range list.Jobs {
 			if j.Node == h.Name && j.State == state && checkErr == nil && warns == (state == "failing") {
 				return j.LastError

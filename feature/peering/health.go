@@ -34,6 +34,7 @@ func healthOf(p peeringapi.PeerStatus) health.Result {
 	steps := []string{p.DNS, p.TCP, p.TLS, p.Sync}
 	if i := slices.Index(steps, StateFailed); i >= 0 {
 		failure := []health.Condition{alarmUnreachable, alarmUnreachable, alarmCertificate, alarmSync}[i]
+		failure.Check, failure.Group = "peer-"+[]string{"dns", "tcp", "tls", "sync"}[i], health.Peers
 		return failure.Of(p.Peer).Result(false).Explaining(alarmUnreachable.Of(p.Peer).ID())
 	}
 	if p.Problem == "" && slices.Contains(steps, StateUnknown) {

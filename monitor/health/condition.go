@@ -36,7 +36,8 @@ type Condition struct {
 	Effect, Cause, Remedy string // Markdown code spans are allowed
 	Action                string // the operation that remedies or diagnoses it, with its input: "peer.test peer=PEER"
 
-	Group     string // of its results in the health check
+	Check     string // name of its results in the health check; default: Name
+	Group     string // of these results
 	Page      string // where the console shows or repairs it, relative to /console/
 	System    string // the outside system whose status lists it
 	Checklist string // the item of the installation checklist that it reopens
@@ -144,7 +145,7 @@ func (c Condition) Result(ok bool, args ...any) Result {
 		return p.Text(padded[:p.Args()]...)
 	}
 
-	r := Result{Name: c.Kind(), Group: c.Group, Status: OK, Title: text(c.Passed)}
+	r := Result{Name: cmp.Or(c.Check, c.Kind()), Group: c.Group, Status: OK, Title: text(c.Passed)}
 	if len(args) > 0 {
 		r.Subject, _ = args[0].(string)
 	}

@@ -20,7 +20,7 @@ set -euo pipefail
 SCRIPTS='from-cisco demo manual newcomer chat-login administration chat walk integrations chat-compose chat-sending
 	chat-actions chat-finding chat-reading chat-webhooks chat-large-room chat-basics chat-membership chat-contacts chat-links
 	chat-sidebar chat-languages chat-alerts chat-worker chat-presence chat-screen chat-firefox chat-webkit chat-gajim
-	chat-reopen chat-people migration chat-day chat-failover chat-duties sso compliance live restore chat-departments api'
+	chat-reopen chat-people migration chat-day chat-failover chat-duties sso compliance live conditions restore chat-departments api'
 if [ "${1:-}" = --list ]; then
 	echo $SCRIPTS
 	exit
@@ -86,6 +86,7 @@ install() {
 	chat-duties) install_slixmpp ;;
 	chat-gajim | chat-webkit) packages webkit2gtk-driver gajim xvfb xdotool dbus-daemon ;;
 	chat-worker) packages libnss3-tools ;;
+	conditions) packages slapd ;;
 	converse) install_converse ;;
 	from-cisco | integrations | restore) packages slapd postgresql openssl ;;
 	keycloak) install_keycloak && install_slixmpp ;;

@@ -32,6 +32,7 @@ func healthyDesk(t *testing.T) *desk {
 			Status: replication.Status{Node: id, Role: "follower", Voter: true, Voters: []uint32{1, 2}, Leader: 1, Commit: 40, Applied: 40}})
 	}
 	d.world.Messages.Nodes = d.world.Health
+	d.world.NodeAlarms = map[string][]health.Alarm{"node2": nil}
 	return d
 }
 

@@ -54,8 +54,9 @@ func (b *botRig) wantLossReported(want bool) {
 		alarmed := slices.ContainsFunc(f.Alarms(), func(a health.Alarm) bool {
 			return a.Name == "webhook-rate-limited" && strings.Contains(a.Reason, "refused 20 messages")
 		})
-		if alarmed != want {
-			b.t.Errorf("node %d: alarms %v", n.id, f.Alarms())
+		results, err := f.Checks()[0].Run(b.t.Context())
+		if err != nil || alarmed != want || (results[0].Status == health.Warning) != want {
+			b.t.Errorf("node %d: alarms %v, health %v, %v", n.id, f.Alarms(), results, err)
 		}
 	}
 }

@@ -75,7 +75,7 @@ func TestJobStatus(t *testing.T) {
 		}
 		for _, f := range w.nodes[other].features {
 			if f, ok := f.(*jobstatus.Feature); ok {
-				if got, err := f.Checks()[0].Run(t.Context()); err != nil || !got[0].Status.Bad() || !strings.Contains(got[0].Problem, "probe, probe/quiet") {
+				if got, err := f.Checks()[0].Run(t.Context()); err != nil || len(got) != 2 || !got[0].Status.Bad() || got[0].Subject != "probe" || got[1].Subject != "probe/quiet" {
 					t.Errorf("health check: %+v, %v", got, err)
 				}
 			}

@@ -40,6 +40,10 @@ func (t task) URL() string {
 // kindWithdrawn is the task for a node-down alarm about a node that is running.
 const kindWithdrawn = "node-withdrawn"
 
+func (t *task) markWithdrawn(in *texts) {
+	t.Kind, t.Title, t.Fix = kindWithdrawn, in.say("alarm.node-withdrawn", t.Subject), in.say("todo.withdrawn")
+}
+
 // causeKinds are the tasks under which others are grouped. Of several possible causes, the first in this list is chosen.
 var causeKinds = []string{monitor.FaultNode, monitor.FaultCPU, monitor.FaultLink, monitor.FaultStall, monitor.FaultClock, monitor.FaultDisk, monitor.FaultBehind, kindWithdrawn}
 
@@ -48,8 +52,9 @@ func tasks(alarms []health.Alarm, p *picture, t *texts) []task {
 	var all []task
 	for _, a := range health.Distinct(alarms) {
 		one := taskOf(a, t)
-		if a.Is(monitor.AlarmDown) && p.IsRunning(one.Subject) {
-			one.Kind, one.Title, one.Cause = kindWithdrawn, t.say("alarm.node-withdrawn", one.Subject), t.say("todo.withdrawn")
+		if one.Kind == monitor.FaultNode && p.IsRunning(one.Subject) {
+			one.markWithdrawn(t)
+			one.Cause, one.Fix = one.Fix, "" // the alarm itself suggests starting musterd
 		}
 		all = append(all, one)
 	}
@@ -111,12 +116,12 @@ func follows(t, cause task) bool {
 
 func taskOf(a health.Alarm, t *texts) task {
 	one := task{Result: a.Result(), Level: warning, Alarm: a.Name, Since: a.Since, LastHeard: a.LastHeard, Heals: a.Clearing, alarm: a}
-	one.Kind, one.Title, one.Cause = one.Name, t.server(one.Title), t.forConsole(one.Cause)
+	one.Kind, one.Title, one.Cause = a.Condition().Kind(), t.server(one.Title), t.forConsole(one.Cause)
 	if a.Severity == health.Critical {
 		one.Level = serious
 	}
 	if a.Is(monitor.AlarmDown) && slices.ContainsFunc(phrase.Find(a.Reason), func(p phrase.Phrase) bool { return p.Key == "alarm.node-down.withdrawn" }) {
-		one.Kind, one.Title = kindWithdrawn, t.say("alarm.node-withdrawn", one.Subject)
+		one.markWithdrawn(t)
 	}
 	return one
 }

@@ -11,6 +11,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/monitor"
+	"muster/monitor/health"
 )
 
 // modes are how new users get a home.
@@ -161,11 +162,9 @@ func showNode(q *request) error {
 	if i := slices.IndexFunc(upgrade.Nodes, func(n monitor.UpgradeNode) bool { return n.Node == name }); i >= 0 {
 		page.Stop = &upgrade.Nodes[i]
 	}
-	for _, t := range tasks(p.Status.Alarms, p, q.texts) {
-		if t.Kind == "node-down" && t.Subject == name {
-			continue // the page says so itself
-		}
-		if t.alarm.Affects(name) {
+	alarms := slices.DeleteFunc(slices.Clone(p.Status.Alarms), func(a health.Alarm) bool { return !a.Affects(name) })
+	for _, t := range tasks(alarms, p, q.texts) {
+		if t.Kind != monitor.FaultNode { // the page says that itself
 			page.Tasks = append(page.Tasks, t)
 		}
 	}

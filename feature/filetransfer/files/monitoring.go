@@ -103,11 +103,11 @@ var (
 		Effect: "Replicas of uploaded files are missing or damaged on a node. The node restores them automatically from other nodes.",
 		Remedy: "If the alarm persists, start the nodes that are down and check the replication status."})
 	aloneAlarm = health.DeclareAlarm(health.Condition{Name: "files-alone", Scope: health.Cluster, Severity: health.Warning,
-		Title: "Some uploaded files have no replica", Passed: "All uploaded files are fully replicated", Group: health.Data, Page: "features/file", Action: "file.status",
+		Title: "Some uploaded files have no replica", Check: "files-replicated", Passed: "All uploaded files are fully replicated", Group: health.Data, Page: "features/file", Action: "file.status",
 		Effect: "Some uploaded files exist on only one running node or in only one site, so one more failure makes them unavailable. After a node failure, the alarm is delayed by 15 minutes.",
 		Remedy: "Start or remove the nodes that are down, and check the disk space of the others. The replication status shows the progress."})
 	unavailableAlarm = health.DeclareAlarm(health.Condition{Name: "files-unavailable", Scope: health.Cluster, Severity: health.Critical,
-		Title: "Uploaded files are unavailable", Passed: "All uploaded files are available", Group: health.Data, Page: "features/file", Action: "file.problems",
+		Title: "Uploaded files are unavailable", Check: "files-available", Passed: "All uploaded files are available", Group: health.Data, Page: "features/file", Action: "file.problems",
 		Effect: "Some uploaded files have no intact replica on a running node or in the S3 bucket, and cannot be downloaded.",
 		Remedy: "List the files. Start the nodes that hold them, restore them from a backup, or delete them."})
 	damagedAlarm = health.DeclareAlarm(health.Condition{Name: "files-damaged", Scope: health.Node, Severity: health.Warning,

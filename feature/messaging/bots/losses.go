@@ -21,7 +21,7 @@ import (
 
 var (
 	alarmLimited = health.DeclareAlarm(health.Condition{Name: "webhook-rate-limited", Scope: health.Cluster, Severity: health.Warning,
-		Title: "The rate limit refused messages of a webhook or bot", Page: "features/webhook",
+		Title: "The rate limit refused messages of a webhook or bot", Check: "webhook-rate", Passed: "No webhook or bot was refused by the rate limit in the last hour", Group: health.Integrations, Page: "features/webhook",
 		Effect: "Requests of an incoming webhook or a bot were refused by the rate limit within the last hour. Their messages are lost unless the sender repeats them.",
 		Remedy: "Group alerts in the sending system, or raise `bots.message_rate`. The alarm clears one hour after the last such refusal."})
 	textLimited = phrase.New("alarm.webhook-rate-limited", "the rate limit refused %d messages of webhooks or bots (%s), which may be lost; group alerts in the sending system, or raise bots.message_rate")
@@ -114,4 +114,19 @@ func (f *Feature) lossAlarms() []health.Alarm {
 		return nil
 	}
 	return []health.Alarm{alarmLimited.Alarm(textLimited.Text(count, senders))}
+}
+
+// Checks implements health.Checker. Unlike the alarm, it includes this node's refusals that are not stored yet.
+func (f *Feature) Checks() []health.Check {
+	return []health.Check{{Name: "webhooks", Run: func(context.Context) ([]health.Result, error) {
+		all := state.All(f.r.State())
+		if len(all) == 0 {
+			return nil, nil
+		}
+		for _, c := range all {
+			c.Usage = f.usage.of(c)
+		}
+		count, senders := limited(all)
+		return []health.Result{alarmLimited.Result(count == 0).Because(textLimited.Text(count, senders))}, nil
+	}}}
 }

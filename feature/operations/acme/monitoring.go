@@ -1,6 +1,7 @@
 package acme
 
 import (
+	"context"
 	"crypto/x509"
 	"time"
 
@@ -13,7 +14,7 @@ import (
 
 var (
 	alarmFailed = health.DeclareAlarm(health.Condition{Name: "acme-failed", Scope: health.Cluster, Severity: health.Warning,
-		Title: "The ACME certificate cannot be ordered", Page: "integrations/acme", Action: "acme.renew",
+		Title: "The ACME certificate cannot be ordered", Check: "acme-renewal", Passed: "No ACME order is failing", Group: health.Certificates, Page: "integrations/acme", Action: "acme.renew",
 		Effect: "The ACME certificate cannot be ordered or renewed. The current certificate stays in use until it expires.",
 		Remedy: "Fix the reported cause, and order the certificate again."})
 	alarmListen = health.DeclareAlarm(health.Condition{Name: "acme-listen", Scope: health.Node, Severity: health.Warning, Separate: true,
@@ -80,7 +81,10 @@ func (f *Feature) Checks() []health.Check {
 	if !f.enabled() {
 		return nil
 	}
-	return []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.test, operation.None{})}
+	return []health.Check{health.Test(connectionCheck, operation.HelpDesk, "", f.test, operation.None{}), {Name: alarmFailed.Check, Run: func(context.Context) ([]health.Result, error) {
+		problem := f.currentProblem()
+		return []health.Result{alarmFailed.Result(problem == "").Because(problem)}, nil
+	}}}
 }
 
 // Metrics implements metric.Source.

@@ -52,7 +52,7 @@ var (
 		Effect: "The volume of the backup directory has too little space for the next full backup, or for the next three if they are manual ones that never expire.",
 		Remedy: "`muster backup list` says why each kind of backup is retained. Delete manual backups with `muster backup delete`, lower `backup.retention` for scheduled ones, or enlarge the volume."})
 	alarmStale = health.DeclareAlarm(health.Condition{Name: "backup-stale", Scope: health.Cluster, Severity: health.Warning, Checklist: "backups",
-		Title: "Backups are not current", Passed: "The backups in %s are current", Group: health.Data, Page: "backups", System: "backup",
+		Title: "Backups are not current", Check: "backup-log", Passed: "The backups in %s are current", Group: health.Data, Page: "backups", System: "backup",
 		Effect: "Backups have stopped: the latest restore point is older than the schedule allows, for example because the only node with a schedule is down or was removed, or the enabled `muster-backup.timer` has written no backup for 36 hours.",
 		Remedy: "Check `muster job list` and `muster backup list`. Set `backup.daily` for the cluster, so that any node can continue. For the timer, see `journalctl -u muster-backup`."})
 	alarmUnconfirmed = health.DeclareAlarm(health.Condition{Name: "restore-unconfirmed", Scope: health.Cluster, Severity: health.Warning, Checklist: "backups",

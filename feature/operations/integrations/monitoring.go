@@ -12,7 +12,7 @@ import (
 
 var (
 	alarmRejected = health.DeclareAlarm(health.Condition{Name: "credentials-rejected/SYSTEM", Scope: health.Cluster, Severity: health.Critical,
-		Title: "%s rejected the credentials", Page: "integrations/outbound", System: "SYSTEM", Action: "integration.resume system=SYSTEM",
+		Title: "%s rejected the credentials", Check: "outside-credentials", Group: health.Integrations, Page: "integrations/outbound", System: "SYSTEM", Action: "integration.resume system=SYSTEM",
 		Effect: "An outside system, such as CUCM, rejected Muster's credentials. To avoid an account lockout, no node retries the credentials until you change them or `outbound.credentials_pause` ends.",
 		Remedy: "Set the correct credentials. If you fixed the account in the outside system instead, resume the attempts."})
 	alarmStale = health.DeclareAlarm(health.Condition{Name: "no-recent-success/SYSTEM", Scope: health.Cluster, Severity: health.Warning,

@@ -17,7 +17,7 @@ const failedAfter = time.Minute
 
 var (
 	alarmFailed = health.DeclareAlarm(health.Condition{Name: "siem-failed", Scope: health.Cluster, Severity: health.Warning, Hardening: true,
-		Title: "Events cannot be sent to the SIEM", Passed: "A node is sending events to the SIEM", Group: health.Integrations, Page: "integrations/siem", System: "siem", Action: "siem.test",
+		Title: "Events cannot be sent to the SIEM", Check: "siem-delivery", Passed: "A node is sending events to the SIEM", Group: health.Integrations, Page: "integrations/siem", System: "siem", Action: "siem.test",
 		Effect: "Audit entries and login events have not reached the SIEM for a minute. They stay queued, up to `siem.max_queued`.",
 		Remedy: "Test the connection to the SIEM, and fix the step that fails."})
 	alarmLost = health.DeclareAlarm(health.Condition{Name: "siem-events-lost", Scope: health.Cluster, Severity: health.Critical, Hardening: true,

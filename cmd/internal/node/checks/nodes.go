@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"muster/edges/http/adminapi"
+	"muster/internal/phrase"
 	"muster/monitor"
 	"muster/monitor/health"
 )
@@ -49,6 +50,8 @@ var (
 		Remedy: "Resolve the cause. The service then starts automatically."})
 )
 
+var textNotResponding = phrase.New("check.not-responding", "%s is not responding")
+
 // Nodes judges each node and the links between them. silent are the nodes that did not report their alarms.
 func Nodes(s *adminapi.Snapshot, silent []health.Silence) (all []health.Result) {
 	for _, f := range s.Status.Faults {
@@ -62,7 +65,9 @@ func Nodes(s *adminapi.Snapshot, silent []health.Silence) (all []health.Result) 
 		control, messages := s.Replicas(n.ID)
 		down := monitor.AlarmDown.Of(n.Name)
 		if !s.IsRunning(n.Name) {
-			all = append(all, down.Result(false).Because(control.Reason))
+			r := down.Result(false).Because(control.Reason)
+			r.Title = textNotResponding.Text(n.Name) // without a quorum, this node cannot tell whether it is down
+			all = append(all, r)
 			continue
 		}
 		figures, answered := s.FiguresOf(n.Name)

@@ -1,0 +1,152 @@
+// Three real faults of single nodes appear in the console of node1, and end there. SHOTS=DIR saves screenshots.
+
+import assert from "node:assert/strict";
+import { execFileSync, execSync, spawn } from "node:child_process";
+import { once } from "node:events";
+import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { connect, createServer } from "node:net";
+import { dirname, join } from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
+
+import { browse, choose, cluster, console_, inspectPage, logIn, muster, PATIENCE, says } from "./desk.mjs";
+
+/** @type {string[]} */
+const problems = [];
+const dir = dirname(process.env.CLUSTER ?? "");
+const { browser, page } = await browse((text) => problems.push(text));
+page.setDefaultTimeout(2 * PATIENCE); // a node looks for its backup repository once a minute
+
+/**
+ * Runs the CLI on a node.
+ * @param {number} number
+ * @param {string[]} args
+ */
+const on = (number, ...args) => execFileSync(process.env.BIN + "/muster", ["--data", cluster().nodes[number - 1].data, ...args], { encoding: "utf8" });
+
+/** @param {string} text */
+const lacks = (text) => page.waitForFunction((t) => !document.querySelector("main")?.innerText.includes(t), { polling: 500 }, text);
+
+/** @param {string} name */
+async function inspect(name) {
+  await inspectPage(page, name, problems);
+  if (!process.env.SHOTS) return;
+
+  await page.emulateMediaFeatures([{ name: "prefers-color-scheme", value: "light" }]);
+  for (const width of [360, 1280]) {
+    await page.setViewport({ width, height: 800 });
+    await page.screenshot({ path: `${process.env.SHOTS}/${name}-${width}.png`, fullPage: true });
+  }
+}
+
+/**
+ * Opens a TCP relay to a port. cut closes it and its connections.
+ * @param {number} target
+ * @param {number} port
+ */
+async function relay(target, port = 0) {
+  /** @type {import("node:net").Socket[]} */
+  const sockets = [];
+  const server = createServer((near) => {
+    const far = connect(target, "127.0.0.1");
+    for (const socket of [near, far]) {
+      socket.on("error", () => socket.destroy());
+      sockets.push(socket);
+    }
+    near.pipe(far).pipe(near);
+  });
+  await once(server.listen(port, "127.0.0.1"), "listening");
+
+  const cut = () => {
+    server.close();
+    for (const socket of sockets) socket.destroy();
+  };
+  return { port: /** @type {import("node:net").AddressInfo} */ (server.address()).port, cut };
+}
+
+const directory = spawn(process.env.BIN + "/muster", ["demo", "ldap", "--users", "5", "--dir", dir], { stdio: ["ignore", "pipe", "inherit"] });
+
+async function cutLDAPLink() {
+  let told = "";
+  while (!told.includes("Ctrl-C")) told += await once(directory.stdout, "data");
+  for (const command of told.split("authentication:")[1].split("\n").slice(1, 6)) execSync(command);
+
+  const server = new URL(muster("settings", "get", "ldap.servers").trim().split(/[ ,]/)[0]);
+  const link = await relay(Number(server.port));
+  muster("settings", "set", "ldap.servers", `${server.protocol}//127.0.0.1:${link.port}`, "--node", "node3");
+  link.cut();
+
+  await page.goto(console_());
+  await says(page, "LDAP servers are not responding on node3");
+  await says(page, "a critical alarm is active");
+  assert.match(await page.$eval("#other", (el) => el.textContent ?? ""), /LDAP directory\s*Needs attention/);
+  assert.match(await page.$eval("#served", (el) => el.textContent ?? ""), /node3\s*Needs attention/);
+  await inspect("ldap-overview");
+
+  await choose(page, "on node3");
+  await says(page, "Test failed");
+  await inspect("ldap-remedy");
+
+  await page.goto(console_() + "integrations/ldap");
+  await says(page, "on node3");
+  await inspect("ldap-integration");
+
+  const repaired = await relay(Number(server.port), link.port);
+  await page.goto(console_());
+  await lacks("LDAP servers are not responding");
+  muster("settings", "reset", "ldap.servers", "--node", "node3");
+  repaired.cut();
+}
+
+/**
+ * Waits until a node lists a backup that it has written.
+ * @param {number} number
+ * @returns {Promise<string>} its name
+ */
+async function backupOf(number) {
+  for (const deadline = Date.now() + PATIENCE; Date.now() < deadline; await sleep(1000)) {
+    const name = on(number, "backup", "list").match(new RegExp(`\\S*node${number}\\S*\\.mbk|\\S+\\.mbk(?=.*node${number})`));
+    if (name) return name[0];
+  }
+  throw new Error(`node${number} has no backup`);
+}
+
+async function damagedBackup() {
+  on(2, "backup", "write");
+  const name = await backupOf(2), file = join(cluster().nodes[1].data + "-backups", name);
+  const bytes = readFileSync(file);
+  bytes[bytes.length >> 1] ^= 1;
+  writeFileSync(file, bytes);
+  assert.throws(() => on(2, "backup", "check", name));
+
+  await page.goto(console_() + "alarms");
+  await says(page, "A stored backup is damaged");
+  await inspect("damaged-backup");
+  on(2, "backup", "delete", name, "--yes");
+  await lacks("Active alarms A stored backup is damaged");
+}
+
+async function lostMount() {
+  const folder = cluster().nodes[2].data + "-backups";
+  await backupOf(3);
+  renameSync(folder, folder + ".away");
+
+  await page.goto(console_());
+  await says(page, "The backup repository is missing on node3");
+  await inspect("lost-mount");
+
+  execSync(`rm -rf '${folder}'`);
+  renameSync(folder + ".away", folder);
+  await lacks("The backup repository is missing");
+}
+
+try {
+  await logIn(page);
+  await cutLDAPLink();
+  execFileSync(process.env.BIN + "/muster", ["--data", cluster().nodes[0].data, "secret", "set", "backup-passphrase"], { input: "a passphrase for the test\n" });
+  await damagedBackup();
+  await lostMount();
+  assert.deepEqual(problems, []);
+} finally {
+  directory.kill("SIGINT");
+  await browser.close();
+}
