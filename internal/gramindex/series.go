@@ -1,6 +1,7 @@
 package gramindex
 
 import (
+	"errors"
 	"io"
 	"path"
 )
@@ -38,7 +39,19 @@ func (s Series) Segments() (firsts []Key) {
 
 func (s Series) path(first Key) string { return path.Join(s.Dir, first.fileName()) }
 
-// use calls fn with an open segment.
+// DamageFile exists once a reader has found a damaged segment in any series. Whoever refreshes all segments removes it.
+const DamageFile = "search/damaged"
+
+// Damaged reports whether DamageFile exists.
+func Damaged(files Files) bool {
+	file, err := files.Open(DamageFile)
+	if err == nil {
+		_ = file.Close() // nothing was written
+	}
+	return err == nil
+}
+
+// use calls fn with an open segment, and records if that is damaged.
 func (s Series) use(first Key, fn func(*segmentFile) error) error {
 	file, err := s.Files.Open(s.path(first))
 	if err != nil {
@@ -47,10 +60,14 @@ func (s Series) use(first Key, fn func(*segmentFile) error) error {
 	defer file.Close()
 
 	stored, err := openSegment(file)
-	if err != nil {
-		return err
+	if err == nil {
+		err = fn(stored)
 	}
-	return fn(stored)
+
+	if errors.Is(err, errDamaged) && !Damaged(s.Files) {
+		_ = s.Files.Write(DamageFile, nil) // the next reader tries again
+	}
+	return err
 }
 
 func (s Series) load(first Key) (loaded *segment, err error) {

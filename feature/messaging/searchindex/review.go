@@ -52,10 +52,14 @@ func (p progress) write(files fsm.Derived) error {
 	return files.Write(progressFile, text)
 }
 
-// review indexes the archives that have new imported messages, and sweeps the whole index if that is due.
+// review indexes the archives that have new imported messages, and sweeps the whole index if that is due or it is damaged.
 func (f *Feature) review(ctx context.Context, now time.Time) error {
 	var done, next progress
+	var damaged bool
 	err := f.withView(func(view fsm.Reader) error {
+		damaged = gramindex.Damaged(fsm.DerivedOf(view))
+		f.damaged.Store(damaged)
+
 		done = readProgress(fsm.DerivedOf(view))
 		next = progress{Imported: message.LastImport(view, ""), Swept: done.Swept}
 		if done.Format != "" {
@@ -68,7 +72,7 @@ func (f *Feature) review(ctx context.Context, now time.Time) error {
 	}
 
 	age := now.Sub(done.Swept)
-	sweep := age >= sweepEvery || age < 0
+	sweep := damaged || age >= sweepEvery || age < 0
 	switch {
 	case sweep:
 	case next.Imported == done.Imported && !done.Pending:
@@ -96,6 +100,11 @@ func (f *Feature) review(ctx context.Context, now time.Time) error {
 	return f.withView(func(view fsm.Reader) error {
 		if readProgress(fsm.DerivedOf(view)).Format == "" {
 			return nil
+		}
+		if damaged {
+			if err := fsm.DerivedOf(view).Remove(gramindex.DamageFile); err != nil {
+				return err
+			}
 		}
 		return next.write(fsm.DerivedOf(view))
 	})

@@ -10,6 +10,7 @@ import (
 	"errors"
 	"path"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	message "muster/feature/messaging/message/state"
@@ -34,7 +35,8 @@ type Feature struct {
 	backlog  uint64
 	hasSpace func() bool // on the disk, beyond the reserve
 
-	writing sync.Mutex // held with a view, so that each writer's is newer than the last one's
+	writing sync.Mutex  // held with a view, so that each writer's is newer than the last one's
+	damaged atomic.Bool // from the discovery of damage to the review after its repair
 }
 
 // New returns the feature.
@@ -88,6 +90,10 @@ func (f *Feature) follow(ctx context.Context) error {
 	p := newPacer(ctx)
 	err := f.repeat(p, func(view fsm.Reader) (bool, error) {
 		b := f.logBuilder(view)
+		if gramindex.Damaged(b.Files) { // the review is delayed after a start, and can take hours
+			f.damaged.Store(true)
+		}
+
 		if err := removeOthers(b.Series); err != nil {
 			return false, err
 		}

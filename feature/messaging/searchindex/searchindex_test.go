@@ -207,3 +207,48 @@ func TestIndexingWaitsForDiskSpace(t *testing.T) {
 		t.Errorf("afterwards: %d and %d segments", inLog, inImported)
 	}
 }
+
+func TestDamageIsReportedAndRepaired(t *testing.T) {
+	r := newFilledRig(t, log.SearchIndex)
+	r.catchUp(r.now)
+	toRead := func() (rows uint64) {
+		r.view(func(v *fsm.View) { rows = candidates(r.logBuilder(v), "zeppelin") })
+		return rows
+	}
+	wantAlarms := func(when string, want int) {
+		t.Helper()
+		if got := r.Alarms(); len(got) != want {
+			t.Errorf("%s: %v", when, got)
+		}
+	}
+	intact := toRead()
+	r.catchUp(r.now)
+	wantAlarms("without damage", 0)
+
+	r.view(func(v *fsm.View) {
+		s := records.SearchIndex(v)
+		for _, name := range s.Files.List(s.Dir)[:5] {
+			r.must(s.Files.Write(s.Dir+"/"+name, make([]byte, 4096)))
+		}
+
+		found, _ := searchRecords(v, records.Query{Words: []string{"zeppelin"}, Max: 50}, 400, math.MaxInt)
+		if len(found) != filled/1000 {
+			t.Errorf("the damaged index finds %d records", len(found))
+		}
+	})
+
+	r.close()
+	r.open()
+	r.must(r.follow(t.Context()))
+	wantAlarms("after a restart", 1)
+	if toRead() <= intact {
+		t.Error("the damage has no effect")
+	}
+
+	r.catchUp(r.now)
+	if rows := toRead(); rows != intact {
+		t.Errorf("after the repair, a search reads %d rows instead of %d", rows, intact)
+	}
+	r.catchUp(r.now)
+	wantAlarms("after the repair", 0)
+}
