@@ -112,7 +112,10 @@ func remedyCommand(a *health.Action, self string) string {
 		delete(flags, f.Name)
 	}
 	for _, name := range slices.Sorted(maps.Keys(flags)) {
-		words = append(words, "--"+name, flags[name])
+		words = append(words, "--"+name)
+		if flags[name] != "true" { // a switch takes no value
+			words = append(words, flags[name])
+		}
 	}
 
 	if a.Node != "" && a.Node != self {

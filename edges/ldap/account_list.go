@@ -26,7 +26,8 @@ type accountList struct {
 	plan    *plan
 	domains []string
 	schema  schema
-	refused time.Time
+	refused time.Time // zero after a listing
+	failure error     // why there is no listing, if an administrator should know
 
 	seed    maphash.Seed
 	round   int
@@ -50,24 +51,24 @@ type listedEntry struct {
 
 // ListAccounts returns the states of the entries of the domains' users by JID, which the caller must not modify. Only
 // Accounts can tell about a user who is omitted or nil. All are omitted if the server cannot list them, or has more
-// entries than most.
-func (d *Directory) ListAccounts(ctx context.Context, domains []string, most int) map[string]*person.Account {
+// entries than most. It returns an error while the server refuses listings or is too slow for them.
+func (d *Directory) ListAccounts(ctx context.Context, domains []string, most int) (map[string]*person.Account, error) {
 	p, c := d.plan(), &d.accounts
 	if !p.listable() {
-		return nil
+		return nil, nil
 	}
 	select {
 	case d.listing <- struct{}{}:
 		defer func() { <-d.listing }()
 	case <-ctx.Done():
-		return nil
+		return nil, nil
 	}
 
 	if c.plan != p || !slices.Equal(c.domains, domains) {
 		*c = accountList{plan: p, domains: slices.Clone(domains), seed: maphash.MakeSeed()}
 	}
 	if time.Since(c.refused) < listRetry {
-		return nil
+		return nil, c.failure
 	}
 
 	var refusal error
@@ -80,21 +81,29 @@ func (d *Directory) ListAccounts(ctx context.Context, domains []string, most int
 		}
 		return err
 	})
-	if err != nil && time.Since(begun) >= p.timeout { // it would delay each poll
+	slow := err != nil && time.Since(begun) >= p.timeout // it would delay each poll
+	if slow {
 		refusal = err
 	}
 	if refusal != nil {
+		c.failure = refusal
+		outage := slow && c.refused.IsZero() // or so it may be, and that has its own alarm
+		if outage || errors.Is(refusal, errFewAccounts) {
+			c.failure = nil
+		}
+
 		d.o.Logger.Info("directory_not_listed", "error", refusal)
 		c.refused, c.entries, c.states = time.Now(), nil, nil
 	}
 	if refusal != nil || err != nil {
-		return nil
+		return nil, c.failure
 	}
 
+	c.refused, c.failure = time.Time{}, nil
 	if c.states == nil {
 		c.states = statesByJID(c.entries)
 	}
-	return c.states
+	return c.states, nil
 }
 
 // listable reports whether an entry that a listing has under a name is also found by that name. With a second

@@ -45,7 +45,8 @@ func (l listed) setAnn(pairs ...string) {
 }
 
 func (l listed) list(most int) map[string]*person.Account {
-	return l.ListAccounts(l.t.Context(), []string{"corp.test"}, most)
+	states, _ := l.ListAccounts(l.t.Context(), []string{"corp.test"}, most)
+	return states
 }
 
 func TestListingAgreesWithLookups(t *testing.T) {
@@ -158,5 +159,27 @@ func TestNoListingWithSecondPlaceholder(t *testing.T) {
 		if got := l.list(plenty); got != nil {
 			t.Errorf("listed: %v", got)
 		}
+	})
+}
+
+// TestListingFailureNeedsAFault: neither an outage nor a directory with few accounts is a failure of the listing.
+func TestListingFailureNeedsAFault(t *testing.T) {
+	withListed(t, func(t *testing.T, l listed) {
+		want := func(when string, most int, failure bool) {
+			t.Helper()
+			if _, err := l.ListAccounts(t.Context(), []string{"corp.test"}, most); (err != nil) != failure {
+				t.Errorf("%s: %v", when, err)
+			}
+		}
+
+		l.server.silence(true)
+		want("one timeout", plenty, false)
+		time.Sleep(listRetry)
+		want("two timeouts", plenty, true)
+
+		l.server.silence(false)
+		l.set("ldap.timeout", "9s")
+		want("after a change of the settings", plenty, false)
+		want("too many entries", 2, false)
 	})
 }

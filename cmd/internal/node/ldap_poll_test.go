@@ -2,6 +2,7 @@ package node
 
 import (
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -73,4 +74,14 @@ func testLDAPPollOfLargeSite(t *testing.T) {
 	nextPoll()
 	want("u6", user.DirectoryDisabled)
 	want("u7", user.DirectoryActive)
+
+	nextPoll()
+	if got := b.directoryAlarms(); !strings.Contains(got, "directory-listing: ") || !strings.Contains(got, "Size Limit") {
+		t.Errorf("while the listing fails, the alarms are %q", got)
+	}
+	b.withhold()
+	time.Sleep(time.Hour)
+	if got := b.directoryAlarms(); strings.Contains(got, "directory-listing") {
+		t.Errorf("an hour later, the alarms are %q", got)
+	}
 }

@@ -64,6 +64,8 @@ type AccountReport struct {
 	Checked   int         `json:"checked"`
 	Pending   int         `json:"pending"` // missing entries that await confirmation
 	Suspended []Suspended `json:"suspended"`
+
+	unlisted error // as in selection
 }
 
 // Suspended is a user who has no access because of the LDAP entry's status.
@@ -183,6 +185,7 @@ func (f *Feature) poll(ctx context.Context, scope pollScope, confirmed bool, pos
 		Checked:   len(s.states) + s.unchanged,
 		Pending:   pending,
 		Suspended: markUnreadable(f.suspendedAfter(s, c.users), s.states),
+		unlisted:  s.unlisted,
 	}, nil
 }
 
@@ -287,6 +290,9 @@ func (f *Feature) polled(report *AccountReport, err error) {
 		p.unknown = report.Problem
 		if report.Pending > 0 {
 			warn(alarmAccounts, textDirectoryAccountsMissing.Text(report.Pending))
+		}
+		if report.unlisted != nil && f.router.Live().Duration(setAccountsInterval) > 0 { // else most polls list nothing
+			warn(alarmListing, textListingFailed.Text(report.unlisted))
 		}
 		if i := slices.IndexFunc(report.Suspended, func(s Suspended) bool { return s.Status == user.DirectoryReplaced.String() }); i >= 0 {
 			warn(alarmReplaced, textDirectoryReplaced.Text(report.Suspended[i].User))

@@ -36,9 +36,10 @@ const (
 type reading struct {
 	wake   jobs.Signal // something may have to be done
 	mu     sync.Mutex
-	here   bool // this node does it
-	now    bool // somebody wants it to be done at once
-	agreed bool // and whoever that is agrees to any number of people who leave
+	here   bool   // this node does it
+	now    bool   // somebody wants it to be done at once
+	agreed bool   // and whoever that is agrees to any number of people who leave
+	held   string // why removals await confirmation; it outlasts readings that fail
 	Progress
 }
 
@@ -75,6 +76,9 @@ func (r *reading) set(change func(p *Progress)) {
 func (r *reading) trouble(err error) {
 	r.set(func(p *Progress) {
 		p.State = waits
+		if p.Problem == r.held { // a failure after it is a new one
+			p.Problem = ""
+		}
 		switch {
 		case err == nil:
 			p.Problem, p.Since, p.Last = "", time.Time{}, time.Now()
@@ -85,6 +89,22 @@ func (r *reading) trouble(err error) {
 			p.Problem = fault.Public(err)
 		}
 	})
+}
+
+// written notes the outcome of Plan.Write.
+func (r *reading) written(err error) {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	switch {
+	case err == nil:
+		if r.Problem == r.held {
+			r.Problem = ""
+		}
+		r.held = ""
+	case groups.AwaitsConfirmation(err):
+		r.held = fault.Public(err)
+		r.Problem = r.held
+	}
 }
 
 // wish asks for a reading at once.
@@ -166,13 +186,16 @@ func (s *groupSchedule) step(ctx context.Context) (bool, error) {
 			s.wanted = unknownGroups
 		}
 	}
+	if groups.AwaitsConfirmation(err) { // the job has done all that it may
+		return false, nil
+	}
 	return false, err
 }
 
 func (f *Feature) isReader(yes bool) {
 	f.reading.mu.Lock()
 	defer f.reading.mu.Unlock()
-	f.reading.here = yes
+	f.reading.here, f.reading.held = yes, ""
 }
 
 // read makes the stored groups equal to those in LDAP; with synchronization off, there are none.
@@ -196,6 +219,7 @@ func (f *Feature) read(ctx context.Context, on, anew, agreed bool) error {
 	plan.SpareNewcomers(f.router.State(), began)
 	f.reading.set(func(p *Progress) { p.State, p.Changed, p.Written = writes, plan.Changes(), 0 })
 	err := plan.Write(ctx, f.router, "muster ldap sync-groups --agree", func(written int) { f.reading.set(func(p *Progress) { p.Written = written }) })
+	f.reading.written(err)
 	if err != nil {
 		return err
 	}
@@ -239,13 +263,19 @@ func (f *Feature) readSoon(fsm.Change) {
 	f.reading.wake.Send()
 }
 
-func (f *Feature) groupAlarms() []health.Alarm {
-	f.reading.mu.Lock()
-	defer f.reading.mu.Unlock()
-	if !f.reading.here || f.reading.Problem == "" || time.Since(f.reading.Since) < tryAgain {
-		return nil // the next try may do
+func (f *Feature) groupAlarms() (all []health.Alarm) {
+	r := &f.reading
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.held != "" {
+		all = append(all, alarmRemovals.Alarm(textRemovalsHeld.Text(r.held)))
 	}
-	return []health.Alarm{alarmGroups.AlarmSince(f.reading.Since, textDirectoryGroups.Text(f.reading.Problem))}
+
+	failing := r.here && r.Problem != "" && r.Problem != r.held
+	if failing && time.Since(r.Since) >= tryAgain { // before that, the next try may do
+		all = append(all, alarmGroups.AlarmSince(r.Since, textDirectoryGroups.Text(r.Problem)))
+	}
+	return all
 }
 
 // askReading asks a node how it reads the groups, or with an order to read them now.

@@ -7,6 +7,8 @@ var (
 	textDirectoryAccountsFailed     = phrase.New("alarm.directory-accounts.failed", "LDAP account polling failed: %s. Users disabled in LDAP keep their sessions; diagnose with muster test ldap")
 	textDirectoryAccountsMissing    = phrase.New("alarm.directory-accounts.missing", "%d users are missing from LDAP and keep their sessions; check ldap.base, ldap.filter and the read access of ldap.bind_dn, or run muster ldap poll --confirm")
 	textDirectoryGroups             = phrase.New("alarm.directory-groups", "LDAP groups may be out of date: %s")
+	textListingFailed               = phrase.New("alarm.directory-listing", "LDAP accounts cannot be listed, so each poll searches for every user separately: %s")
+	textRemovalsHeld                = phrase.New("alarm.directory-removals", "users stay in their old LDAP groups and private rooms: %s")
 	textDirectoryGroupsNoNode       = phrase.New("directory.groups-no-node", "No node is synchronizing LDAP groups. Try again in a moment.")
 	textDirectoryGroupsOff          = phrase.New("directory.groups-off", "No LDAP groups are configured. Set ldap.groups or ldap.policy_groups.")
 	textDirectoryGroupsStale        = phrase.New("directory.groups-stale", "LDAP groups may be out of date.")

@@ -24,15 +24,15 @@ const (
 // AccountLister lists the state of all users' LDAP entries.
 type AccountLister interface {
 	// ListAccounts returns the states by JID, and omits those that it cannot learn by listing at most `most` entries.
-	// The result must not be modified.
-	ListAccounts(ctx context.Context, domains []string, most int) map[string]*person.Account
+	// The result must not be modified. An error means that listings keep failing.
+	ListAccounts(ctx context.Context, domains []string, most int) (map[string]*person.Account, error)
 }
 
 // listAccounts leaves most of the poll's time to the lookups.
-func (f *Feature) listAccounts(ctx context.Context, domains []string) map[string]*person.Account {
+func (f *Feature) listAccounts(ctx context.Context, domains []string) (map[string]*person.Account, error) {
 	accounts := user.Count(f.router.State())
 	if f.lister == nil || accounts < listFrom {
-		return nil
+		return nil, nil
 	}
 
 	ctx, cancel := context.WithTimeout(ctx, pollTimeout/5)
@@ -50,17 +50,20 @@ type selection struct {
 	unchanged, unchangedActive int
 
 	suspensions map[string]string // of all accounts, by JID
+	unlisted    error             // why each user was looked up
 }
 
 // readStates selects the users in a scope, and reads the state of their entries.
 func (f *Feature) readStates(ctx context.Context, scope pollScope) (*selection, error) {
 	domains := f.polledDomains()
 	var listed map[string]*person.Account
+	var unlisted error
 	if scope == nil {
-		listed = f.listAccounts(ctx, domains)
+		listed, unlisted = f.listAccounts(ctx, domains)
 	}
 
 	s := f.selectUsers(domains, scope, listed)
+	s.unlisted = unlisted
 	unsettled := slices.DeleteFunc(slices.Clone(s.names), func(who jid.JID) bool {
 		_, settled := s.states[who]
 		return settled

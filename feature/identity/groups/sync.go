@@ -3,6 +3,7 @@ package groups
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"strings"
@@ -224,7 +225,7 @@ func (p *Plan) Write(ctx context.Context, r *router.Router, confirmCommand strin
 	updates, refusal := slices.Concat(p.additions, p.removals), error(nil)
 	if confirmCommand != "" && p.losesTooMany() {
 		updates = p.additions
-		refusal = fault.New(fault.Conflict, "usergroup.sync", "", textLosses.Text(p.leavers, p.memberships, confirmCommand))
+		refusal = fault.New(fault.Conflict, opLosses, "", textLosses.Text(p.leavers, p.memberships, confirmCommand))
 	}
 	var batch []*log.Entry
 	members := 0
@@ -247,6 +248,14 @@ func (p *Plan) Write(ctx context.Context, r *router.Router, confirmCommand strin
 	}
 	progress(len(updates))
 	return refusal
+}
+
+const opLosses = "usergroup.sync"
+
+// AwaitsConfirmation reports whether an error is that of a Write that has withheld the removals.
+func AwaitsConfirmation(err error) bool {
+	f, ok := errors.AsType[*fault.Error](err)
+	return ok && f.Op == opLosses
 }
 
 // split returns the entries of an update of any size. Rosters show a new group only with its last members, so that a large one never appears.
