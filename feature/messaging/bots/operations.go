@@ -10,7 +10,6 @@ import (
 
 	"muster/feature/identity/bots/state"
 	"muster/feature/messaging/rooms"
-	"muster/feature/messaging/rooms/posters"
 	roomstate "muster/feature/messaging/rooms/state"
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -174,14 +173,12 @@ func (f *Feature) createWebhook(ctx context.Context, in *NewWebhook) (*Webhook, 
 		return nil, fault.New(fault.NotAcceptable, "webhook.create", "to", textToDuty)
 	}
 
-	bot, _ := jid.Parse(in.Bot)
-	if room, ok := roomstate.Get(f.r.State(), to); ok {
-		if why := cmp.Or(posters.WhyNoPosts(f.r.State(), room, bot), rooms.WhyNoPosts(f.r.State(), room, bot)); why != "" {
-			return nil, fault.New(fault.NotAcceptable, "webhook.create", "bot", why)
-		}
+	c := &state.Credential{Name: in.Name, Account: in.Bot, Target: in.To}
+	if why := whyBarred(f.r.State(), c); why != "" {
+		return nil, fault.New(fault.NotAcceptable, "webhook.create", "bot", why)
 	}
 
-	out, err := f.grantWebhook(ctx, &state.Credential{Name: in.Name, Account: in.Bot, Target: in.To})
+	out, err := f.grantWebhook(ctx, c)
 	if fault.Is(err, fault.Conflict) {
 		return nil, operation.AtField("name", err)
 	}
@@ -260,6 +257,7 @@ func (f *Feature) describe(all []*state.Credential) []WebhookLine {
 		if err != nil {
 			u.Error = fault.Public(err)
 		}
+		u.Error = cmp.Or(whyBarred(f.r.State(), c), u.Error)
 		lines = append(lines, WebhookLine{c.Name, c.Id, c.Target, c.Account, err == nil, time.Unix(c.Created, 0).UTC(), timeOf(u.Used), timeOf(u.Failed), u.Error})
 	}
 	slices.SortStableFunc(lines, func(a, b WebhookLine) int { return cmp.Or(cmp.Compare(a.To, b.To), cmp.Compare(a.Name, b.Name)) })

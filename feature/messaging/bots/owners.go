@@ -85,7 +85,7 @@ func (f *Feature) ownerList(ctx context.Context, in *roomName) (*webhookColumns,
 			used = w.LastUsed.Format(time.RFC3339)
 		}
 		if w.Enabled && w.LastUsed.After(w.LastRefused) {
-			w.LastError = ""
+			w.LastError = whyBarred(f.r.State(), state.Get(f.r.State(), w.ID))
 		}
 		out.ID, out.Name, out.Account = append(out.ID, w.ID), append(out.Name, w.Name), append(out.Account, w.Account)
 		out.LastUsed, out.Problem = append(out.LastUsed, used), append(out.Problem, w.LastError)

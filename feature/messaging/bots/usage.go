@@ -30,10 +30,10 @@ const (
 
 var (
 	alarmRefused = health.DeclareAlarm(health.Condition{Name: "webhook-refused", Scope: health.Cluster, Severity: health.Warning,
-		Title: "Messages from a webhook or bot are repeatedly rejected", Page: "features/webhook",
-		Effect: "The last three or more requests of an incoming webhook or a bot were refused, so its messages are not delivered.",
-		Remedy: "Read the last error in `muster webhook list` or `muster bot list`. The alarm clears with an accepted message, on revocation, or after 24 hours without requests."})
-	textRefused = phrase.New("alarm.webhook-refused", "webhooks or bots whose messages keep being refused: %d, including %s (%s); see muster webhook list and muster bot list")
+		Title: "Messages from a webhook or bot are rejected", Page: "features/webhook", Action: "webhook.list",
+		Effect: "An incoming webhook may not post in its MUC room, for example because the room was made members-only, or the last three or more requests of a webhook or bot were refused. Its messages are not delivered.",
+		Remedy: "Fix the error that `muster webhook list` or `muster bot list` shows, or revoke the webhook. After refused requests, the alarm clears with an accepted message, or after 24 hours without requests."})
+	textRefused = phrase.New("alarm.webhook-refused", "webhooks or bots whose messages are refused: %d, including %s (%s); see muster webhook list and muster bot list")
 )
 
 // usage collects the outcomes of this node's requests.
@@ -41,7 +41,8 @@ type usage struct {
 	mu       sync.Mutex
 	pending  map[string]*state.Usage // by credential ID; not yet in the control log
 	outcomes map[string]int
-	bounced  atomic.Pointer[bounce] // the latest
+	bounced  atomic.Pointer[bounce]    // the latest
+	barred   atomic.Pointer[[]refused] // as of the last report, because rooms change too often to read them for each call of Alarms
 
 	failingMu sync.Mutex
 	failing   []*state.Credential
@@ -99,6 +100,8 @@ func (u *usage) of(c *state.Credential) *state.Usage {
 func (f *Feature) reportUsage(ctx context.Context) (more bool, err error) {
 	f.abandoned.expire()
 	u := &f.usage
+	u.barred.Store(new(barredWebhooks.Get(f.r.State())))
+
 	u.mu.Lock()
 	all := slices.Collect(maps.Values(u.pending))
 	clear(u.pending)
@@ -152,12 +155,20 @@ func (f *Feature) troubled() []*state.Credential {
 }
 
 func (f *Feature) refusalAlarms() []health.Alarm {
-	all := slices.DeleteFunc(f.troubled(), func(c *state.Credential) bool { return !failing(c) })
+	var all []refused
+	if barred := f.usage.barred.Load(); barred != nil {
+		all = slices.Clone(*barred)
+	}
+	for _, c := range f.troubled() {
+		if failing(c) && !slices.ContainsFunc(all, func(r refused) bool { return r.id == c.Id }) {
+			all = append(all, refused{c.Id, cmp.Or(c.Name, c.Account), c.Usage.Error})
+		}
+	}
+
 	if len(all) == 0 {
 		return nil
 	}
-	first := all[0]
-	return []health.Alarm{alarmRefused.Alarm(textRefused.Text(len(all), cmp.Or(first.Name, first.Account), first.Usage.Error))}
+	return []health.Alarm{alarmRefused.Alarm(textRefused.Text(len(all), all[0].name, all[0].why))}
 }
 
 // Metrics implements metric.Source.

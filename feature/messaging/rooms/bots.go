@@ -34,6 +34,8 @@ func ModeratorsMentionAll(cfg *state.Config) bool { return Moderator.granted(cfg
 // WhyNoPosts returns why a local bot cannot post in a room; "" if its affiliation allows it.
 func WhyNoPosts(r fsm.Reader, room state.Room, bot jid.JID) string {
 	switch is := state.PersonOf(r, room.JID, bot).Affiliation; {
+	case room.OwningGroup.GetClosed() && is < state.Admin:
+		return textClosedToPosts.Text(room.JID)
 	case is >= state.Member:
 		return ""
 	case is == state.Outcast, room.Config.MembersOnly, room.Config.Moderated, room.Config.Password != "":
@@ -42,7 +44,10 @@ func WhyNoPosts(r fsm.Reader, room state.Room, bot jid.JID) string {
 	return ""
 }
 
-var textNoPosts = phrase.New("room.no-posts", "%s may not post in %s, so every request would be refused. Make the bot a member: muster room affiliation %s %s member")
+var (
+	textClosedToPosts = phrase.New("room.closed-to-posts", "%s is closed, because its user group no longer has a room, so every request would be refused")
+	textNoPosts       = phrase.New("room.no-posts", "%s may not post in %s, so every request would be refused. Make the bot a member: muster room affiliation %s %s member")
+)
 
 type postRequest struct {
 	Post
