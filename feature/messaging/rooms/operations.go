@@ -80,6 +80,9 @@ func (f *Feature) opList(ctx context.Context, q *roomsapi.RoomQuery) (*roomsapi.
 		if q.SoleOwner != "" && !f.isSoleOwner(r, q.SoleOwner) {
 			return true
 		}
+		if q.Ownerless && !lacksOwner(f.r.State(), r) {
+			return true
+		}
 		if len(out.Rooms) == limit {
 			out.Next = out.Rooms[limit-1].Room
 			out.Text = "More rooms exist. Raise the limit, or list the rooms after the following JID."

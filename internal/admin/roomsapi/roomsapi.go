@@ -81,6 +81,7 @@ type RoomQuery struct {
 	Limit  int    `json:"limit" label:"Maximum number of results" help:"Maximum number of rooms (default: 100)."`
 
 	SoleOwner string `json:"sole_owner" label:"Only owner" account:"any" help:"List only the persistent rooms whose only owner is this user."`
+	Ownerless bool   `json:"ownerless" label:"Rooms without an owner" help:"List only the persistent rooms that need an owner and have none."`
 }
 
 // RoomList is a part of the rooms.
