@@ -217,6 +217,8 @@ const (
 	DutyDone   Kind = 534
 
 	VariableSet Kind = 540
+
+	ActivityRecord Kind = 560
 )
 
 // KindInfo describes one kind of log entry.
@@ -425,6 +427,7 @@ var kinds = []KindInfo{
 	{DutyAsk, "duty.ask", "feature/messaging/rooms/state", Control, 10, false, true},
 	{DutyDone, "duty.done", "feature/messaging/rooms/state", Control, 10, false, false},
 	{VariableSet, "variable.set", "fsm/cluster", Control, 11, false, false},
+	{ActivityRecord, "activity.record", "feature/operations/activity/state", Control, 11, false, true},
 }
 
 var byKind = func() map[Kind]*KindInfo {

@@ -8,6 +8,7 @@ import (
 	"muster/fsm/cluster"
 	"muster/internal/fault"
 	"muster/internal/rpc"
+	"muster/internal/silence"
 )
 
 // nodeCallHandler handles an encoded RPC to a node.
@@ -30,7 +31,8 @@ func (r *Router) CallNode[Q, A any](ctx context.Context, node uint32, method rpc
 }
 
 // CallNodes sends an RPC to all nodes that are up, including this one, and returns the responses by node ID. Nodes that
-// fail, or have not responded when ctx ends, are omitted.
+// fail, or have not responded when ctx ends, are omitted and noted in ctx (package silence). A node that is down is not
+// noted, because its sessions, actors and jobs have moved; use Survey for what stays with a node.
 func (r *Router) CallNodes[Q, A any](ctx context.Context, method rpc.Node[Q, A], q Q) map[uint32]A {
 	var (
 		mu   sync.Mutex
@@ -38,7 +40,8 @@ func (r *Router) CallNodes[Q, A any](ctx context.Context, method rpc.Node[Q, A],
 		body = rpc.Encode(q)
 		out  = map[uint32]A{}
 	)
-	for id, n := range r.homes.Nodes() {
+	asked := r.homes.Nodes()
+	for id, n := range asked {
 		if !n.Up {
 			continue
 		}
@@ -51,7 +54,19 @@ func (r *Router) CallNodes[Q, A any](ctx context.Context, method rpc.Node[Q, A],
 		})
 	}
 	wg.Wait()
+
+	for id, n := range asked {
+		if _, ok := out[id]; !ok && n.Up {
+			r.noteSilent(ctx, id)
+		}
+	}
 	return out
+}
+
+func (r *Router) noteSilent(ctx context.Context, id uint32) {
+	if n, ok := cluster.NodeByID(r.state, id); ok && !n.Witness {
+		silence.Note(ctx, n.Name)
+	}
 }
 
 // Report is a node's response to a Survey.
@@ -61,7 +76,8 @@ type Report[A any] struct {
 }
 
 // Survey is CallNodes for a status: it waits at most for timeout, and includes this node even if the cluster considers
-// it down. It returns the responses in the order of cluster.Nodes, and the names of the other nodes except witnesses.
+// it down. It returns the responses in the order of cluster.Nodes, and the names of the other nodes except witnesses,
+// which it also notes in ctx.
 func (r *Router) Survey[Q, A any](ctx context.Context, timeout time.Duration, method rpc.Node[Q, A], q Q) (reports []Report[A], silent []string) {
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
@@ -80,6 +96,7 @@ func (r *Router) Survey[Q, A any](ctx context.Context, timeout time.Duration, me
 			silent = append(silent, n.Name)
 		}
 	}
+	silence.Note(ctx, silent...)
 	return reports, silent
 }
 

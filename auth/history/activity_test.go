@@ -1,6 +1,7 @@
 package history
 
 import (
+	"muster/internal/model/usage"
 	"testing"
 	"time"
 )
@@ -9,7 +10,7 @@ func TestActivityDays(t *testing.T) {
 	monday := time.Date(2027, 1, 4, 23, 59, 0, 0, time.UTC)
 	day := func(n int) time.Time { return monday.AddDate(0, 0, n) }
 	record := Record{
-		Activity: activeOn(day(3)),
+		Activity: usage.ActiveOn(day(3)),
 		Logins:   []Visit{{At: day(5), Mechanism: OnBehalf}, {At: day(0)}, {At: day(-64)}},
 	}
 

@@ -2,8 +2,8 @@
 // desks use it to diagnose login problems, and lockout uses it to recognize a user's known addresses.
 //
 // Callers: package auth writes the history; the administrative interfaces read it from all nodes. Invariants: its size
-// is bounded per user and in total; only existing users have their own record; it survives a restart but is not
-// replicated, and only queries, lockout and the list of a user's logins depend on it.
+// is bounded per user and in total; only existing users have their own record; it survives a restart, but only
+// the activity is replicated (Book.Active); only queries, lockout and the list of a user's logins depend on it.
 package history
 
 import (
@@ -15,6 +15,7 @@ import (
 	"unicode"
 
 	"muster/fsm"
+	"muster/internal/model/usage"
 )
 
 // Limits of what is remembered.
@@ -48,7 +49,7 @@ type Record struct {
 	Devices  []Device `json:"devices,omitempty"`
 	Account  string   `json:"account,omitempty"` // see Book.Account; empty in the records of earlier releases
 
-	Activity Activity `json:"activity,omitzero"`
+	Activity usage.Activity `json:"activity,omitzero"`
 }
 
 // Book keeps the records. It is safe for concurrent use.
@@ -56,6 +57,8 @@ type Book struct {
 	// Account identifies the present holder of a JID. It hides the previous holder's record on a node that has missed the
 	// deletion, as by catching up from a snapshot. Set it before use; it may be nil.
 	Account func(user string) string
+	// Active receives each addition to a user's activity. Replace it before use.
+	Active func(user string, a usage.Activity)
 
 	store fsm.Store
 	users [locks]sync.Mutex
@@ -65,7 +68,7 @@ type Book struct {
 }
 
 // New returns a book that writes to store, whose keys that begin with 'l' are its own.
-func New(store fsm.Store) *Book { return &Book{store: store} }
+func New(store fsm.Store) *Book { return &Book{store: store, Active: func(string, usage.Activity) {}} }
 
 func key(user string) []byte { return append([]byte{keyPrefix}, user...) }
 
@@ -78,6 +81,9 @@ func (b *Book) Entered(v Visit) {
 			r.Devices = addDevice(r.Devices, v)
 		}
 	})
+	if v.Mechanism != OnBehalf {
+		b.Active(v.User, usage.LoginAt(v.At))
+	}
 }
 
 // Refused notes that a login was refused. exists says whether there is such a user.

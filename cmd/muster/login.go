@@ -36,11 +36,7 @@ func (c *loginListCmd) Run(a *app) error {
 	for _, l := range got.Locks {
 		t.row(orElse(l.Account, "(users with no earlier login from it)"), orElse(l.Address, "(from addresses with no earlier login)"), l.Node, strconv.Itoa(l.Failures), clock(l.Since), clock(l.Last), clock(l.Next), orElse(l.Credential, "password"))
 	}
-	if err := t.flush(); err != nil {
-		return err
-	}
-	missing(a.out, got)
-	return nil
+	return t.flush()
 }
 
 func orElse(s, other string) string {
@@ -48,13 +44,6 @@ func orElse(s, other string) string {
 		return other
 	}
 	return s
-}
-
-// missing names the nodes without which an answer may lack something.
-func missing(out io.Writer, l adminapi.Logins) {
-	if len(l.Missing) > 0 {
-		fmt.Fprintln(out, "no answer from "+strings.Join(l.Missing, ", ")+": its records are missing")
-	}
 }
 
 type loginRefusedCmd struct {
@@ -74,11 +63,7 @@ func (c *loginRefusedCmd) Run(a *app) error {
 	for _, v := range got.Refusals {
 		t.row(clock(v.At), v.User, orDash(v.Address), orDash(v.Client), orDash(v.Mechanism), v.Node, v.Reason)
 	}
-	if err := t.flush(); err != nil {
-		return err
-	}
-	missing(a.out, got)
-	return nil
+	return t.flush()
 }
 
 type loginUnlockCmd struct {
@@ -105,7 +90,6 @@ func (c *loginUnlockCmd) Run(a *app) (err error) {
 	} else {
 		fmt.Fprintf(a.out, "%s may log in again (locks lifted: %d)\n", subject, got.Unlocked)
 	}
-	missing(a.out, got)
 	return nil
 }
 
@@ -192,9 +176,11 @@ func showAccess(out io.Writer, u adminapi.User) {
 		}
 		fmt.Fprintf(out, "    locked out on %s %s: %s since %s (%s); clear it with muster login unlock %s\n", l.Node, from, plural.Count(l.Failures, "failure", "failures"), clock(l.Since), credential, u.JID)
 	}
+	if u.LastLoginUnlisted() {
+		fmt.Fprintln(out, "  last login "+clock(u.LastLogin)+" (details are not available)")
+	}
 	showVisits(out, "last logins", u.Access.Logins)
 	showVisits(out, "last failures", u.Access.Refusals)
-	missing(out, *u.Access)
 }
 
 // access says in a few words whether the user can log in.

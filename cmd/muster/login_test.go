@@ -54,9 +54,10 @@ func testWhyCanSheNotLogIn(t *testing.T) {
 		Locks:    []adminapi.Lock{{Account: "alice@example.test", Address: "192.0.2.7", Node: "node1", Failures: 5, Since: now, Last: now, Next: now}},
 		Missing:  []string{"node3"},
 	}
-	show := s.must("user", "show", "alice")
+	show, warning, _ := s.run("user", "show", "alice")
+	contains(t, warning, "no answer from node3")
 	contains(t, show, "locked out on node1 from 192.0.2.7: 5 failures", "clear it with muster login unlock alice@example.test",
-		"from 192.0.2.1 with Gajim on Laptop (SCRAM-SHA-256, node2)", "from 192.0.2.7 (PLAIN, node1): wrong password (3 times)", "no answer from node3")
+		"from 192.0.2.1 with Gajim on Laptop (SCRAM-SHA-256, node2)", "from 192.0.2.7 (PLAIN, node1): wrong password (3 times)")
 	if strings.Contains(show, "earlier alice") || s.w.Asked.User != "alice@example.test" {
 		t.Errorf("asked %+v, shown\n%s", s.w.Asked, show)
 	}

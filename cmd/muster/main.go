@@ -24,6 +24,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/security/fips"
+	"muster/internal/silence"
 )
 
 // version is the release; the linker sets it.
@@ -129,6 +130,9 @@ func run(ctx context.Context, args []string, in io.Reader, out, errs io.Writer) 
 			err = a.asService(cmd, func() error { return cmd.Run(a, cmd.Kong) })
 		}
 		err = a.unanswered(err)
+		if warning := silence.Warning(a.node.SilentNodes()); warning != "" {
+			fmt.Fprintln(errs, warning)
+		}
 	}
 	if isCheck(cmd) {
 		err = c.Check.unknown(a, err)

@@ -60,9 +60,6 @@ func (c *messageTraceCmd) Run(a *app) error {
 	if got.More {
 		fmt.Fprintln(a.out, "older messages are left out: raise --limit, or use --at")
 	}
-	if len(got.Missing) > 0 {
-		fmt.Fprintln(a.out, "no answer from "+strings.Join(got.Missing, ", ")+": its records are missing")
-	}
 	return nil
 }
 

@@ -11,6 +11,7 @@ import (
 	"muster/fsm"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/silence"
 )
 
 const eventsEvery = 2 * time.Second // between polls of an operation that produces an event stream
@@ -96,7 +97,12 @@ func (e endpoint) serve(w nethttp.ResponseWriter, r *nethttp.Request) error {
 			return *out.(*[]Event), nil
 		})
 	}
-	out, err := e.x.Do(r.Context(), e.o, in)
+
+	ctx, silent := silence.Watch(r.Context())
+	out, err := e.x.Do(ctx, e.o, in)
+	if names := silent.Names(); len(names) > 0 {
+		w.Header().Set(silence.Header, strings.Join(names, ","))
+	}
 	if err != nil || e.o.MediaType == operation.OctetStream {
 		return file.Finish(err)
 	}

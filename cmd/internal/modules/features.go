@@ -264,7 +264,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 		acme.New(),
 		notifier,
 		backup,
-		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts, Census: active.Census}),
+		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts, ActiveUsers: active.ActiveUsers}),
 		active,
 		integrations.New(),
 		jobs.New(),

@@ -28,6 +28,9 @@ func (n *Node) openAuth() {
 		u, _ := user.Get(n.machine, name)
 		return hex.EncodeToString([]byte(u.ID()))
 	}
+	if keeper := part[activityKeeper](n); keeper != nil {
+		n.logins.Active = keeper.NoteActivity
+	}
 	n.auth = auth.New(auth.Options{SSO: part[auth.Bearers](n), State: n.machine, Live: n.live, Key: n.key(clientKeyLabel), Logger: n.logger,
 		Aliases: part[names.Index](n), Peers: part[auth.Peers](n), LDAP: part[ldapStatus](n),
 		CUCM: part[auth.CUCMTokens](n), Jabber: part[auth.JabberTrace](n),

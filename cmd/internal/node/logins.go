@@ -6,9 +6,10 @@ import (
 	"time"
 
 	"muster/auth/history"
+	"muster/cmd/internal/node/operate"
 	"muster/edges/http/adminapi"
-	"muster/feature/operations/activity"
 	"muster/internal/jid"
+	"muster/internal/model/usage"
 	"muster/internal/rpc"
 )
 
@@ -74,15 +75,8 @@ type activityHost struct{ n *Node }
 // LoginHistory implements activity.Host.
 func (h activityHost) LoginHistory() *history.Book { return h.n.logins }
 
-// censusTaker is the feature that collects the login histories of all nodes.
-type censusTaker interface {
-	Census(ctx context.Context) activity.Census
-}
-
-// census returns the activity of all users.
-func (n *Node) census(ctx context.Context) activity.Census {
-	if f := part[censusTaker](n); f != nil {
-		return f.Census(ctx)
-	}
-	return activity.Census{}
+// activityKeeper is the feature that replicates users' last logins.
+type activityKeeper interface {
+	NoteActivity(name string, a usage.Activity)
+	operate.Activity
 }

@@ -64,7 +64,7 @@ var unmarkedKinds = map[string]string{
 	usergroup.source variable.set wall.put`: "they configure or operate the cluster",
 
 	`compliance.adopt-hold compliance.adopt-record compliance.members scheme.skip scheme.start session.claim sipfederation.adopt user.directory
-	wall.group`: "they write tables that other kinds fill here, or only a JID, which goldentest follows",
+	wall.group activity.record`: "they write tables that other kinds fill here, or only a JID, which goldentest follows",
 
 	`message.transfers move.confirm move.roster move.start move.update peer.directory user.admit user.depart user.remote user.remote-renames
 	wall.peer`: "they concern a peer cluster's users, and store JIDs and names that the peer removes; the simulation's leak checks follow those",

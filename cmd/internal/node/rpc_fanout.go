@@ -8,10 +8,11 @@ import (
 
 	"muster/fsm/cluster"
 	"muster/internal/rpc"
+	"muster/internal/silence"
 )
 
 // askAll sends an RPC to all nodes at once, including this one, and calls take with each response, one at a time. It
-// returns the names of the nodes that did not respond: they are down, or their release lacks the RPC.
+// returns the names of the nodes that did not respond, and notes them in ctx: they are down, or their release lacks the RPC.
 func askAll[Q, A any](ctx context.Context, n *Node, method rpc.Member[Q, A], limit time.Duration, request Q, take func(A)) (missing []string) {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
@@ -33,5 +34,6 @@ func askAll[Q, A any](ctx context.Context, n *Node, method rpc.Member[Q, A], lim
 	}
 	asked.Wait()
 	slices.Sort(missing)
+	silence.Note(ctx, missing...)
 	return missing
 }

@@ -122,7 +122,7 @@ func (n *Node) Operator() *operate.Operator {
 	return operate.New(operate.Parts{
 		Self: n.identity.NodeID, Name: n.identity.Name, Release: n.o.Release, State: n.machine, Proposer: proposer{n}, Replication: n.group, Logs: []operate.Log{n.messages},
 		Router: n.router, Presence: n.hot, Runner: served{n.runner, n}, Alarms: n.alarms, Certificates: n.shownCertificates, Reload: n.ReloadCertificates,
-		Run: n.run, Certs: n.certs, Figures: n.askAboutFigures, Census: n.census, Seal: vault{n}.Seal,
+		Run: n.run, Certs: n.certs, Figures: n.askAboutFigures, Activity: part[operate.Activity](n), Seal: vault{n}.Seal,
 		CertificateFiles: certs.Files{Cert: n.o.Config.Cert, Key: n.o.Config.Key, Passphrase: n.o.Config.CertPassphrase},
 		NewToken:         n.keeper.NewToken, Backup: n.backup, Liveness: n.liveness, Logins: n.askAboutLogins, Directory: n.people.Serves,
 		Aliases: part[names.Index](n), PeerRosters: part[operate.PeerRosters](n), LDAPAccounts: part[operate.LDAPAccounts](n),

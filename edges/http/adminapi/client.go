@@ -11,12 +11,14 @@ import (
 	"path/filepath"
 	"strconv"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"syscall"
 
 	"muster/internal/fault"
 	"muster/internal/network/sockets"
 	"muster/internal/operation"
+	"muster/internal/silence"
 )
 
 // maxAnswer bounds what the client reads of one JSON answer, in bytes.
@@ -31,6 +33,8 @@ type Client struct {
 	// Unless it returns an error, that request and all later ones are confirmed. It may be nil.
 	Confirm   func(loss string) error
 	confirmed atomic.Bool
+
+	silent sync.Map // silence.Header of the latest answer that had one, by path; a command may poll until a node is back
 }
 
 // NewClient returns a client of the node whose data folder is data.
@@ -99,6 +103,12 @@ func (c *Client) ask(ctx context.Context, method, path string, in any) (*http.Re
 	if err != nil {
 		return nil, c.unreachable(err)
 	}
+
+	if names := resp.Header.Get(silence.Header); names != "" {
+		c.silent.Store(path, names)
+	} else {
+		c.silent.Delete(path)
+	}
 	if resp.StatusCode/100 == 2 {
 		return resp, nil
 	}
@@ -112,6 +122,14 @@ func (c *Client) ask(ctx context.Context, method, path string, in any) (*http.Re
 	}
 	c.confirmed.Store(true)
 	return c.ask(ctx, method, path, in)
+}
+
+// SilentNodes returns the nodes whose part the answers have lacked.
+func (c *Client) SilentNodes() (all []string) {
+	for _, names := range c.silent.Range {
+		all = append(all, strings.Split(names.(string), ",")...)
+	}
+	return all
 }
 
 // unreachable says what to do about a socket that does not answer.

@@ -104,7 +104,14 @@ type User struct {
 	Bot             bool      `json:"bot,omitempty"`              // a bot account, which cannot log in
 	Waiting         bool      `json:"waiting,omitempty"`          // of one user that is shown: no sessions or messages yet, because those of the JID's previous holder are being moved
 	Access          *Logins   `json:"access,omitempty"`           // of one user that is shown
+	LastLogin       time.Time `json:"last_login,omitzero"`        // the same; unlike Access, it outlasts the node
 	Phones          []Phone   `json:"phones,omitempty"`           // the same
+}
+
+// LastLoginUnlisted reports whether Access lacks the last login, as after a rename or the loss of a node.
+func (u User) LastLoginUnlisted() bool {
+	listed := u.Access != nil && len(u.Access.Logins) > 0 && !u.Access.Logins[0].At.Before(u.LastLogin)
+	return !u.LastLogin.IsZero() && !listed
 }
 
 // Phone is a line or device that a user has at the call manager.

@@ -1,7 +1,6 @@
 package console
 
 import (
-	"context"
 	"time"
 
 	"muster/fsm/user"
@@ -34,9 +33,7 @@ func (q *request) activity() *activityapi.Activity {
 		return last.result
 	}
 
-	ctx, cancel := context.WithTimeout(q.Context(), overviewChecklistTime)
-	defer cancel()
-	out, err := activityapi.OpActivity.Do(ctx, q.c.o.Executor, activityapi.Query{})
+	out, err := activityapi.OpActivity.Do(q.Context(), q.c.o.Executor, activityapi.Query{})
 	if err != nil {
 		return nil // the overview is useful without it
 	}
@@ -44,9 +41,7 @@ func (q *request) activity() *activityapi.Activity {
 	out.Days = out.Days[max(0, len(out.Days)-overviewDays):]
 	out.Groups = out.Groups[:min(len(out.Groups), overviewGroups)]
 
-	if out.Warning == "" { // a node that did not answer may be back at the next reload
-		reuse := time.Duration(user.Count(q.c.o.State)/1000) * reusePerThousand
-		q.c.activity.Store(&countedActivity{&out, q.c.now().Add(reuse)})
-	}
+	reuse := time.Duration(user.Count(q.c.o.State)/1000) * reusePerThousand
+	q.c.activity.Store(&countedActivity{&out, q.c.now().Add(reuse)})
 	return &out
 }

@@ -13,6 +13,7 @@ import (
 	"muster/edges/http/adminapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/silence"
 )
 
 // certificate is a certificate as the page shows it: one line for all nodes that use the same.
@@ -24,9 +25,8 @@ type certificate struct {
 }
 
 type certificatesPage struct {
-	All    []certificate
-	Silent []string // nodes that did not say which they use
-	Given  bool     // at least one is not from a node's own files
+	All   []certificate
+	Given bool // at least one is not from a node's own files
 }
 
 func showCertificates(q *request) error {
@@ -52,7 +52,7 @@ func showCertificates(q *request) error {
 		case n.Name == q.c.o.Node:
 			add(n.Name, p.Status.Certs)
 		default:
-			page.Silent = append(page.Silent, n.Name)
+			silence.Note(q.Context(), n.Name)
 		}
 	}
 	slices.SortStableFunc(page.All, func(a, b certificate) int { return a.NotAfter.Compare(b.NotAfter) })

@@ -36,20 +36,23 @@ func (q *request) checklist(ctx context.Context) (all []checklistItem, err error
 	return all, err
 }
 
-// pendingItems returns the items that the overview shows, and its line for the checklist.
+// pendingItems returns the items that the overview shows, and its line for the checklist. Those that cannot be checked
+// count as open, except that they alone do not make an installation look unfinished.
 func (q *request) pendingItems() ([]checklistItem, system) {
 	ctx, cancel := context.WithTimeout(q.Context(), overviewChecklistTime)
 	defer cancel()
 	items, err := q.checklist(ctx)
-	pending := slices.ContainsFunc(items, checklistItem.Pending)
-	items = slices.DeleteFunc(items, func(i checklistItem) bool { return !i.Open() })
+	items = slices.DeleteFunc(items, func(i checklistItem) bool { return !i.Pending() })
+
 	line := system{Name: "checklist", Icon: "ok", Text: q.texts.say("checklist.finished"), URL: Root + "checklist"}
-	if err != nil || pending && len(items) == 0 {
-		line.Icon, line.Text = "unknown", q.texts.say("checklist.unknown")
-	} else if len(items) > 0 {
+	if slices.ContainsFunc(items, checklistItem.Open) {
 		line.Icon, line.Text = "info", q.texts.count("checklist.left", len(items))
+		return items, line
 	}
-	return items, line
+	if err != nil || len(items) > 0 {
+		line.Icon, line.Text = "unknown", q.texts.say("checklist.unknown")
+	}
+	return nil, line
 }
 
 func showChecklist(q *request) error {

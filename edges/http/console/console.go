@@ -26,6 +26,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/jid"
 	"muster/internal/operation"
+	"muster/internal/silence"
 )
 
 // Root is the path below which all pages are.
@@ -144,6 +145,7 @@ type request struct {
 	who     session
 	role    operation.Role
 	texts   *texts
+	silent  *silence.Nodes
 	zone    *time.Location
 	problem error  // what is wrong with the form that is shown again
 	said    string // what was done just now
@@ -175,7 +177,8 @@ func (c *Console) crossSite(do func(*request) error) nethttp.Handler {
 	return nethttp.HandlerFunc(func(w nethttp.ResponseWriter, r *nethttp.Request) {
 		w.Header().Set("Content-Security-Policy", policy)
 		w.Header().Set("Referrer-Policy", "same-origin")
-		q := &request{Request: r, w: w, c: c, texts: language(r), zone: zone(r)}
+		ctx, silent := silence.Watch(r.Context())
+		q := &request{Request: r.WithContext(ctx), w: w, c: c, texts: language(r), zone: zone(r), silent: silent}
 		if err := do(q); err != nil {
 			q.failed(err)
 		}

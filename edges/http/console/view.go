@@ -18,6 +18,7 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/silence"
 )
 
 // view is what a page's template gets: its data as D, and methods for all that pages have in common.
@@ -75,6 +76,9 @@ func (v *view) W(section string, word any) string { return v.q.texts.word(sectio
 
 // Server translates a sentence of the server's own.
 func (v *view) Server(text string) string { return v.q.texts.server(text) }
+
+// Incomplete returns the warning about the nodes whose part the page lacks; "" if all have answered.
+func (v *view) Incomplete() string { return v.Server(silence.Warning(v.q.silent.Names())) }
 
 // Lang is the page's language.
 func (v *view) Lang() string { return v.q.texts.code }

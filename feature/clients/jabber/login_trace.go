@@ -11,7 +11,6 @@ import (
 	"muster/auth"
 	"muster/auth/history"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/admin/jabberapi"
 	"muster/internal/jid"
@@ -156,17 +155,9 @@ func (f *Feature) addLatestLogin(ctx context.Context, u jid.JID, out *jabberapi.
 
 // askNodes passes each node's answer to fn. It returns the names of the nodes that serve clients and gave none.
 func askNodes[Q, A any](ctx context.Context, r *router.Router, method rpc.Node[Q, A], query Q, fn func(node string, answer A)) string {
-	ctx, cancel := context.WithTimeout(ctx, queryTimeout)
-	defer cancel()
-
-	var unanswered []string
-	answers := r.CallNodes(ctx, method, query)
-	for _, n := range cluster.Nodes(r.State()) {
-		if answer, ok := answers[n.ID]; ok {
-			fn(n.Name, answer)
-		} else if !n.Witness {
-			unanswered = append(unanswered, n.Name)
-		}
+	reports, unanswered := r.Survey(ctx, queryTimeout, method, query)
+	for _, report := range reports {
+		fn(report.Node.Name, report.Value)
 	}
 	return strings.Join(unanswered, ", ")
 }

@@ -1,61 +1,66 @@
 // Package activity shows which users have logged in, and how many are active by day and by user group.
 //
-// Callers: the console's overview, the users report and the installation checklist. Invariants: it stores nothing in
-// the log; each node knows its own clients (package history), and a result names the nodes that did not answer.
+// Callers: a node's login history reports to it; the console's overview, the users report and the installation checklist
+// read it. Invariants: logins are replicated in batches, and no login waits for that; what a node has not replicated
+// when it stops, it finds in its history at the next start.
 package activity
 
 import (
 	"context"
+	"iter"
+	"maps"
 	"math"
+	"slices"
 	"sync"
 	"time"
 
 	"muster/auth/history"
+	"muster/feature/operations/activity/state"
+	"muster/fsm"
 	"muster/fsm/cluster"
+	"muster/fsm/user"
+	"muster/internal/fault"
 	"muster/internal/jid"
-	"muster/internal/rpc"
+	"muster/internal/model/usage"
+	"muster/internal/process/pause"
+	"muster/log"
 	"muster/router"
 	"muster/router/jobs"
 )
 
 const (
-	askPage rpc.Node[string, *page] = "activity.page" // the users after a JID
-
-	askTime      = 5 * time.Second
-	pageBytes    = 256 << 10            // of JIDs and their activity in one answer, well below a link's frame
-	entryBytes   = 64                   // of an encoded Activity
-	cachePerUser = 2 * time.Millisecond // a census is reused for a time in proportion to its cost
-	sampleEvery  = time.Hour            // for sessions that outlast the day of their login
+	gatherTime  = 10 * time.Second // for which logins wait to share an entry
+	batchSize   = 500              // users in one entry, which delays other entries by a few milliseconds
+	sampleEvery = time.Hour        // for sessions that outlast the day of their login
 )
 
 // Host is what the feature needs of its node.
 type Host interface{ LoginHistory() *history.Book }
-
-// Census is the activity of all users.
-type Census struct {
-	Users   map[string]history.Activity // by bare JID; read-only
-	Missing []string                    // names of the nodes that did not answer
-}
 
 // Feature counts active users.
 type Feature struct {
 	r    *router.Router
 	host Host // nil without a node
 
+	wake     jobs.Signal
+	caughtUp bool // the history has been compared with the table; only the job uses this
+
 	mu      sync.Mutex
-	cached  Census
-	expires time.Time
+	pending map[string]state.Sighting // not replicated yet, by JID
 }
 
 // New returns the feature.
-func New() *Feature { return &Feature{} }
+func New() *Feature { return &Feature{wake: jobs.NewSignal(), pending: map[string]state.Sighting{}} }
+
+// State implements router.Stateful.
+func (*Feature) State() fsm.Module { return state.Module() }
 
 // Setup implements router.Feature.
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r, f.host = reg.Router(), router.Part[Host](reg.Env())
 	if f.host != nil {
-		reg.OnCallNode(askPage, f.answerPage)
 		reg.Schedule(router.Job{Name: "activity", Where: jobs.EveryNode, Every: sampleEvery, Delayed: true, Step: f.sampleSessions})
+		reg.Schedule(router.Job{Name: "activity/replicate", Where: jobs.EveryNode, Wake: f.wake, Tables: []fsm.AnyTable{cluster.InfoTable}, Step: f.replicate})
 	}
 	return nil
 }
@@ -69,83 +74,95 @@ func (f *Feature) sampleSessions(context.Context) (bool, error) {
 	return false, nil
 }
 
-// page is a part of one node's records.
-type page struct {
-	Users map[string]history.Activity
-	Next  string // the request for the next page; "": this is the last
-}
+// NoteActivity queues what this node has seen of a user for replication.
+func (f *Feature) NoteActivity(name string, a usage.Activity) {
+	r := f.r.State()
+	seen := state.Sighting{User: name, Tick: user.Tick(r), Activity: a}
 
-func (f *Feature) answerPage(after string) *page {
-	out, size := page{Users: map[string]history.Activity{}}, 0
-	err := f.host.LoginHistory().EachActive(after, func(user string, a history.Activity) bool {
-		out.Users[user] = a
-		size += len(user) + entryBytes
-		if size >= pageBytes {
-			out.Next = user
-		}
-		return out.Next == ""
-	})
-	if err != nil {
-		return nil // the node counts as missing
-	}
-
-	return &out
-}
-
-// Census asks all nodes, unless it has just done so.
-func (f *Feature) Census(ctx context.Context) Census {
-	f.mu.Lock()
-	cached, fresh := f.cached, time.Now().Before(f.expires)
-	f.mu.Unlock()
-	if fresh {
-		return cached
-	}
-
-	census := f.askNodes(ctx)
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	f.cached, f.expires = census, time.Now().Add(cachePerUser*time.Duration(len(census.Users)))
-	return census
+	if earlier, ok := f.pending[name]; ok && earlier.Holder(r) == name {
+		seen.Activity = a.Merge(earlier.Activity)
+	}
+	f.pending[name] = seen
+	f.wake.Send()
 }
 
-func (f *Feature) askNodes(ctx context.Context) Census {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
+// Of returns a user's activity. That on other nodes counts after gatherTime.
+func (f *Feature) Of(r fsm.Reader, name string) usage.Activity {
+	f.mu.Lock()
+	seen, ok := f.pending[name]
+	f.mu.Unlock()
 
-	nodes := cluster.Serving(cluster.Nodes(f.r.State()))
-	pages, complete := make([][]page, len(nodes)), make([]bool, len(nodes))
-	var asking sync.WaitGroup
-	for i, n := range nodes {
-		if n.Up {
-			asking.Go(func() { pages[i], complete[i] = f.askNode(ctx, n.ID) })
-		}
+	if !ok || seen.Holder(r) != name {
+		return state.Of(r, name)
 	}
-	asking.Wait()
+	return seen.Merge(state.Of(r, name))
+}
 
-	census := Census{Users: map[string]history.Activity{}}
-	for i, n := range nodes {
-		if !complete[i] {
-			census.Missing = append(census.Missing, n.Name)
-		}
-		for _, p := range pages[i] {
-			for user, a := range p.Users { // order: merging commutes
-				census.Users[user] = census.Users[user].Merge(a)
+// ActiveUsers yields the JIDs and aliases that have any activity, some of them twice.
+func (f *Feature) ActiveUsers(r fsm.Reader) iter.Seq[string] {
+	return func(yield func(string) bool) {
+		for _, seen := range f.unreplicated() {
+			if name := seen.Holder(r); name != "" && !yield(name) {
+				return
 			}
 		}
+		state.Users(r)(yield)
 	}
-	return census
 }
 
-func (f *Feature) askNode(ctx context.Context, node uint32) (pages []page, complete bool) {
-	for after := ""; ; {
-		p, err := f.r.CallNode(ctx, node, askPage, after)
-		if err != nil || p == nil {
-			return pages, false
-		}
+func (f *Feature) unreplicated() []state.Sighting {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return slices.Collect(maps.Values(f.pending))
+}
 
-		pages, after = append(pages, *p), p.Next
-		if after == "" {
-			return pages, true
+func (f *Feature) replicate(ctx context.Context) (bool, error) {
+	if pause.For(ctx, gatherTime) != nil {
+		return false, jobs.ErrSkipped
+	}
+	if !f.caughtUp {
+		if err := f.catchUp(ctx); err != nil {
+			return false, err
+		}
+	}
+	if !cluster.AtLeast(f.r.State(), log.LastLogins) {
+		return false, jobs.ErrSkipped
+	}
+
+	for batch := range slices.Chunk(f.unreplicated(), batchSize) {
+		err := f.r.Propose(ctx, state.RecordEntry(batch...))
+		if fault.Is(err, fault.Unavailable) || fault.Is(err, fault.Timeout) { // a lost quorum has its own alarm
+			f.wake.Send()
+			return false, jobs.ErrSkipped
+		} else if err != nil {
+			return false, err
+		}
+		f.forget(batch)
+	}
+	return false, nil
+}
+
+// catchUp queues what this node's history has and the table lacks.
+func (f *Feature) catchUp(ctx context.Context) error {
+	err := f.host.LoginHistory().EachActive(func(name string, a usage.Activity) bool {
+		if stored := state.Of(f.r.State(), name); stored.Merge(a) != stored {
+			f.NoteActivity(name, a)
+		}
+		return ctx.Err() == nil
+	})
+	f.caughtUp = err == nil && ctx.Err() == nil
+	return err
+}
+
+// forget dequeues replicated sightings, except for users who were seen again meanwhile.
+func (f *Feature) forget(replicated []state.Sighting) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	for _, seen := range replicated {
+		if f.pending[seen.User] == seen {
+			delete(f.pending, seen.User)
 		}
 	}
 }

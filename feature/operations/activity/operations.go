@@ -4,17 +4,18 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"time"
 
-	"muster/auth/history"
 	bots "muster/feature/identity/bots/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
+	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/admin/activityapi"
+	"muster/internal/model/usage"
 	"muster/internal/operation"
 	"muster/internal/phrase"
+	"muster/log"
 )
 
 const (
@@ -24,7 +25,7 @@ const (
 
 var (
 	textSummary = phrase.New("activity.summary", "%d of %d users have logged in. The users report (muster report make users) has each user's last login.")
-	textMissing = phrase.New("activity.missing", "The logins at %s are missing, because there was no answer; check the nodes with muster status.")
+	textLocal   = phrase.New("activity.local", "The logins at other nodes are missing until the cluster version is raised; see muster upgrade status.")
 )
 
 // Operations implements operation.Declarer.
@@ -37,32 +38,32 @@ func MayLogIn(r fsm.Reader, u user.User) bool { return u.Active() && !isBot(r, u
 
 func isBot(r fsm.Reader, name string) bool { return bots.BotID(r, name) != 0 }
 
-// Warning names the nodes that did not answer; "" if all did.
-func (c Census) Warning() string {
-	if len(c.Missing) == 0 {
+// Warning says why this node may not know all logins; "" if it does.
+func Warning(r fsm.Reader) string {
+	if cluster.AtLeast(r, log.LastLogins) || len(cluster.Nodes(r)) == 1 {
 		return ""
 	}
-	return textMissing.Text(strings.Join(c.Missing, ", "))
+	return textLocal.Text()
 }
 
-func (f *Feature) activity(ctx context.Context, in *activityapi.Query) (*activityapi.Activity, error) {
+func (f *Feature) activity(_ context.Context, in *activityapi.Query) (*activityapi.Activity, error) {
 	r := f.r.State()
 	listed, err := listedGroups(r, in.Group)
 	if err != nil {
 		return nil, err
 	}
 
-	census, now := f.Census(ctx), time.Now().UTC()
-	users, ahead := make(map[string]history.Activity, user.Count(r)), fsm.ReadAhead(r)
+	now := time.Now().UTC()
+	users, ahead := make(map[string]usage.Activity, user.Count(r)), fsm.ReadAhead(r)
 	user.ScanListings(r, "", func(u user.Listing) bool {
 		isSelected := in.Group == "" || groups.Grants(ahead, listed[0].ID, u.Name)
 		if isSelected && u.Active() && !isBot(ahead, u.Name) {
-			users[u.Name] = census.Users[u.Name]
+			users[u.Name] = f.Of(ahead, u.Name)
 		}
 		return true
 	})
 
-	out := &activityapi.Activity{Warning: census.Warning(), Days: countDays(users, now), Groups: []activityapi.Group{}}
+	out := &activityapi.Activity{Warning: Warning(r), Days: countDays(users, now), Groups: []activityapi.Group{}}
 	for _, g := range listed {
 		if line := countGroup(r, g, users, now); line.Members > 0 {
 			out.Groups = append(out.Groups, line)
@@ -72,7 +73,7 @@ func (f *Feature) activity(ctx context.Context, in *activityapi.Query) (*activit
 
 	loggedIn := 0
 	for _, a := range users { // order: counted
-		if a != (history.Activity{}) {
+		if a != (usage.Activity{}) {
 			loggedIn++
 		}
 	}
@@ -90,10 +91,10 @@ func listedGroups(r fsm.Reader, name string) ([]groups.Group, error) {
 	return []groups.Group{g}, err
 }
 
-func countDays(users map[string]history.Activity, now time.Time) (days []activityapi.Day) {
-	var active []history.Activity
+func countDays(users map[string]usage.Activity, now time.Time) (days []activityapi.Day) {
+	var active []usage.Activity
 	for _, a := range users { // order: counted
-		if a != (history.Activity{}) {
+		if a != (usage.Activity{}) {
 			active = append(active, a)
 		}
 	}
@@ -111,7 +112,7 @@ func countDays(users map[string]history.Activity, now time.Time) (days []activit
 	return days
 }
 
-func countGroup(r fsm.Reader, g groups.Group, users map[string]history.Activity, now time.Time) activityapi.Group {
+func countGroup(r fsm.Reader, g groups.Group, users map[string]usage.Activity, now time.Time) activityapi.Group {
 	line, weekStart := activityapi.Group{Group: g.Name}, now.AddDate(0, 0, 1-weekDays)
 	groups.EachMember(r, g.ID, "", func(m groups.Member) bool {
 		a, counted := users[m.JID]
@@ -126,7 +127,7 @@ func countGroup(r fsm.Reader, g groups.Group, users map[string]history.Activity,
 		if a.Since(weekStart) {
 			line.ActiveWeek++
 		}
-		if a == (history.Activity{}) {
+		if a == (usage.Activity{}) {
 			line.NoLogin++
 		}
 		return true

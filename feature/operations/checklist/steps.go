@@ -96,51 +96,50 @@ func (f facts) undecided(setting string) bool {
 
 func (f facts) serving() []cluster.Node { return cluster.Serving(cluster.Nodes(f.state)) }
 
-// certificatesOf fails for a node that is down or silent, whose certificates are unknown.
-func (f facts) certificatesOf(n cluster.Node) ([]Certificate, error) {
-	all := f.certificates()[n.Name]
-	if len(all) == 0 {
-		return nil, fault.New(fault.Unavailable, "checklist.list", n.Name, textSilent.Text(n.Name))
+// judgeCertificates returns the first problem of the nodes that answer. Only without one does it fail for a silent node.
+func (f facts) judgeCertificates(nodes []cluster.Node, problemOf func(cluster.Node, []Certificate) string) (_ string, silent error) {
+	for _, n := range nodes {
+		if all := f.certificates()[n.Name]; len(all) == 0 {
+			silent = fault.New(fault.Unavailable, "checklist.list", n.Name, textSilent.Text(n.Name))
+		} else if problem := problemOf(n, all); problem != "" {
+			return problem, nil
+		}
 	}
-	return all, nil
+	return "", silent
 }
 
 func (f facts) serverCertificates(context.Context) (string, error) {
-	for _, n := range f.serving() {
-		all, err := f.certificatesOf(n)
-		if err != nil {
-			return "", err
-		}
+	return f.judgeCertificates(f.serving(), func(n cluster.Node, all []Certificate) string {
 		for _, c := range all {
 			if certs.IsTemporary(c.Leaf) {
-				return textTemporary.Text(n.Name), nil
+				return textTemporary.Text(n.Name)
 			} else if c.Problem != "" {
-				return c.Problem, nil
+				return c.Problem
 			}
 		}
-	}
-	return "", nil
+		return ""
+	})
 }
 
 // completeCertificates also requires every name by which a node is reached.
 func (f facts) completeCertificates(ctx context.Context) (string, error) {
-	if problem, err := f.serverCertificates(ctx); problem != "" || err != nil {
-		return problem, err
+	if problem, _ := f.serverCertificates(ctx); problem != "" {
+		return problem, nil
 	}
 
-	for _, n := range f.serving() {
+	return f.judgeCertificates(f.serving(), func(n cluster.Node, all []Certificate) string {
 		missing := f.host.CertificateNames(n)
-		for _, c := range f.certificates()[n.Name] {
+		for _, c := range all {
 			missing = certs.Missing(c.Leaf, missing)
 		}
 		if len(missing) > 0 {
-			return textLacking.Text(n.Name, strings.Join(missing, ", ")), nil
+			return textLacking.Text(n.Name, strings.Join(missing, ", "))
 		}
-	}
-	return "", nil
+		return ""
+	})
 }
 
-func (f facts) uploads(ctx context.Context) (string, error) {
+func (f facts) uploads(ctx context.Context) (_ string, unknown error) {
 	if on, _, _ := config.Effective(f.state, "files.enabled", 0); on == "false" {
 		return "", nil
 	}
@@ -153,11 +152,14 @@ func (f facts) uploads(ctx context.Context) (string, error) {
 		if !configured && len(nodes) > 1 && len(named(nodes, host)) == 1 {
 			return textOneNode.Text(), nil
 		}
-		if problem, err := f.uploadHost(ctx, host, f.configuredPort()); problem != "" || err != nil {
-			return problem, err
+
+		problem, err := f.uploadHost(ctx, host, f.configuredPort())
+		if problem != "" {
+			return problem, nil
 		}
+		unknown = cmp.Or(unknown, err)
 	}
-	return "", nil
+	return "", unknown
 }
 
 // uploadHost checks a name in upload URLs, and the port if files.address sets the name.
@@ -180,16 +182,12 @@ func (f facts) uploadHost(ctx context.Context, host, port string) (string, error
 	case len(nodes) == 1 && len(f.serving()) > 1:
 		return textOneNode.Text(), nil
 	}
-	for _, n := range nodes {
-		all, err := f.certificatesOf(n)
-		if err != nil {
-			return "", err
-		}
+	return f.judgeCertificates(nodes, func(n cluster.Node, all []Certificate) string {
 		if !slices.ContainsFunc(all, func(c Certificate) bool { return c.Leaf.VerifyHostname(host) == nil }) {
-			return textUncovered.Text(host, n.Name), nil
+			return textUncovered.Text(host, n.Name)
 		}
-	}
-	return "", nil
+		return ""
+	})
 }
 
 // configuredPort returns the port of files.address; "" if that is not set.

@@ -83,9 +83,18 @@ func TestCertificates(t *testing.T) {
 		}
 	}
 	for _, up := range []bool{true, false} {
-		if _, err := oneNode(t).certificatesOf(cluster.Node{Name: "im1", Up: up}); err == nil {
+		if _, err := oneNode(t).judgeCertificates([]cluster.Node{{Name: "im1", Up: up}}, nil); err == nil {
 			t.Errorf("a silent node (up: %v) must leave the item unknown", up)
 		}
+	}
+}
+
+func TestKnownProblemWinsOverSilentNode(t *testing.T) {
+	f := oneNode(t, Certificate{Leaf: issued("CA", "corp")})
+	nodes := []cluster.Node{{Name: "im0"}, {Name: "im1"}, {Name: "im2"}}
+	got, err := f.judgeCertificates(nodes, func(n cluster.Node, _ []Certificate) string { return n.Name })
+	if got != "im1" || err != nil {
+		t.Errorf("%q, %v", got, err)
 	}
 }
 

@@ -43,15 +43,14 @@ func (f facts) contacts(context.Context) (string, error) {
 	return textNoContacts.Text(), nil
 }
 
-func (f facts) login(ctx context.Context) (string, error) {
-	census := f.Census(ctx)
-	for name := range census.Users { // order: any employee will do
+func (f facts) login(context.Context) (string, error) {
+	for name := range f.ActiveUsers(f.state) {
 		if u, ok := user.Get(f.state, name); ok && f.isEmployee(u) {
 			return "", nil
 		}
 	}
 
-	if warning := census.Warning(); warning != "" {
+	if warning := activity.Warning(f.state); warning != "" {
 		return "", fault.New(fault.Unavailable, "checklist.list", "login", warning)
 	}
 	return textNoLogin.Text(), nil

@@ -10,6 +10,7 @@ import (
 
 	"muster/internal/fault"
 	"muster/internal/operation"
+	"muster/internal/silence"
 )
 
 // NSOperations begins the nodes of commands that come from a feature's declaration.
@@ -52,11 +53,13 @@ func declared(o operation.Operation) command {
 			consent = operation.Confirmed
 		}
 
+		ctx, silent := silence.Watch(ctx)
 		out, err := r.x.Do(operation.WithConsent(ctx, consent), o, input)
 		if loss := operation.LossOf(err); loss != "" {
 			err = fault.New(fault.NotAcceptable, o.Name, confirmField, loss+" Nothing was changed. Repeat the command with the box Confirm checked.")
 		}
-		return outcome{err: err, note: o.Name + " is done.", fields: fieldsOf(out)}
+		note := strings.TrimSpace(o.Name + " is done. " + silence.Warning(silent.Names()))
+		return outcome{err: err, note: note, fields: fieldsOf(out)}
 	}
 	return cmd
 }

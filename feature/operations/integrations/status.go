@@ -25,7 +25,6 @@ var (
 	textWorking = phrase.New("integration.working", "No server is failing.")
 	textFailing = phrase.New("integration.failing", "Needs attention: %s.")
 	textAlarms  = phrase.New("integration.alarms", "%s Active alarms: %s.")
-	textSilent  = phrase.New("integration.silent", "%s No response from these nodes: %s.")
 )
 
 // Query selects systems.
@@ -100,7 +99,7 @@ func (f *Feature) answerStatus(rpc.None) []Server {
 }
 
 func (f *Feature) status(ctx context.Context, q *Query) (*Status, error) {
-	reports, silent := f.router.Survey(ctx, askTimeout, askStatus, rpc.None{})
+	reports, _ := f.router.Survey(ctx, askTimeout, askStatus, rpc.None{})
 	var rows []Server
 	for _, report := range reports {
 		for _, row := range report.Value {
@@ -115,9 +114,6 @@ func (f *Feature) status(ctx context.Context, q *Query) (*Status, error) {
 	out.Alarms = f.alarmsOf(q)
 	if len(out.Alarms) > 0 {
 		out.Text = textAlarms.Text(out.Text, strings.Join(out.Alarms, ", "))
-	}
-	if len(silent) > 0 {
-		out.Text = textSilent.Text(out.Text, strings.Join(silent, ", "))
 	}
 	return out, nil
 }

@@ -44,7 +44,6 @@ var (
 	textFailing = phrase.New("job.failing", "Failing jobs: %s.")
 	textStopped = phrase.New("job.stopped", "Jobs that are not running: %s.")
 	textBoth    = phrase.New("job.failing-stopped", "Failing jobs: %s. Jobs that are not running: %s.")
-	textSilent  = phrase.New("job.silent", "%s No job status from these nodes: %s.")
 )
 
 // Feature reports on jobs.
@@ -201,16 +200,12 @@ func (f *Feature) collect(ctx context.Context) (all []Job, silent []string) {
 }
 
 func (f *Feature) list(ctx context.Context, q *Query) (*List, error) {
-	all, silent := f.collect(ctx)
+	all, _ := f.collect(ctx)
 	all = slices.DeleteFunc(all, func(j Job) bool { return q.Job != "" && j.Job != q.Job })
 	if q.Job != "" && len(all) == 0 {
 		return nil, fault.New(fault.NotFound, "job.list", q.Job, "there is no such job: list them with muster job list")
 	}
-	out := &List{Text: summary(all), Jobs: all}
-	if len(silent) > 0 {
-		out.Text = textSilent.Text(out.Text, strings.Join(silent, ", "))
-	}
-	return out, nil
+	return &List{Text: summary(all), Jobs: all}, nil
 }
 
 // summary names the jobs whose work is not being done.

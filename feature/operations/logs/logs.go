@@ -8,7 +8,6 @@ import (
 	"cmp"
 	"context"
 	"slices"
-	"strings"
 	"sync"
 	"time"
 
@@ -16,10 +15,10 @@ import (
 	"muster/internal/admin/logsapi"
 	"muster/internal/fault"
 	"muster/internal/operation"
-	"muster/internal/phrase"
 	"muster/internal/process/logging"
 	"muster/internal/process/panics"
 	"muster/internal/rpc"
+	"muster/internal/silence"
 	"muster/router"
 )
 
@@ -31,8 +30,6 @@ const (
 
 	askSearch rpc.Node[logsapi.Query, *excerpt] = opSearch
 )
-
-var textSilent = phrase.New("log.silent", "The result is incomplete. No log from these nodes: %s.")
 
 // Feature serves log searches.
 type Feature struct {
@@ -85,6 +82,8 @@ func (f *Feature) search(ctx context.Context, in *logsapi.Query) (*logsapi.Resul
 			if answer, _ := f.router.CallNode(ctx, n.ID, askSearch, q); answer != nil {
 				answer.node, answer.answered = n.Name, true
 				excerpts[i] = *answer
+			} else {
+				silence.Note(ctx, n.Name)
 			}
 		})
 	}
@@ -115,8 +114,6 @@ func merge(excerpts []excerpt, limit int) *logsapi.Result {
 	slices.SortStableFunc(out.Entries, func(a, b logsapi.Entry) int { return b.Time.Compare(a.Time) })
 	out.More = !floor.IsZero() || len(out.Entries) > limit
 	out.Entries = out.Entries[:min(limit, len(out.Entries))]
-	if len(silent) > 0 {
-		out.Text = textSilent.Text(strings.Join(silent, ", "))
-	}
+	out.Text = silence.Warning(silent)
 	return out
 }

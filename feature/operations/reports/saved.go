@@ -12,6 +12,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/format/report"
 	"muster/internal/operation"
+	"muster/internal/silence"
 	"muster/log"
 )
 
@@ -107,6 +108,8 @@ func (s *Shelf) Get(ctx context.Context, id string) (report.Report, error) {
 	if err != nil {
 		return report.Report{}, err
 	}
+
+	silence.Note(ctx, r.Silent...)
 	return r, nil
 }
 

@@ -26,7 +26,6 @@ const (
 
 var (
 	textProfile  = phrase.New("tls.profile", "The TLS profile is %s.")
-	textSilent   = phrase.New("tls.silent", "The TLS profile is %s. No TLS status from these nodes: %s.")
 	textReloaded = phrase.New("tls.reloaded", "All nodes have reloaded the CRLs.")
 	textNoCRLs   = phrase.New("tls.no-crls", "No CRL is configured, so nothing was reloaded. Set tls.crls.")
 	textPending  = phrase.New("tls.pending", "these nodes have not confirmed the reload and may still accept revoked certificates: %s; check them with muster status tls")
@@ -173,9 +172,6 @@ func (f *Feature) profile() tlspolicy.Profile { return f.r.Live().TLS().Profile(
 func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error) {
 	r, profile := f.collect(ctx, ""), string(f.profile())
 	s := &Status{Text: textProfile.Text(profile), Profile: profile, Peers: r.Peers, CRLs: r.CRLs, More: r.More}
-	if len(r.silent) > 0 {
-		s.Text = textSilent.Text(profile, strings.Join(r.silent, ", "))
-	}
 	s.Text = r.warnOfDeltas(s.Text)
 	return s, nil
 }

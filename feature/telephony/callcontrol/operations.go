@@ -241,13 +241,10 @@ func (f *Feature) status(ctx context.Context, _ *operation.None) (*Status, error
 	for _, s := range f.services() {
 		out.Services = append(out.Services, string(s))
 	}
-	ctx, cancel := context.WithTimeout(ctx, statusTimeout)
-	defer cancel()
-	for id, one := range f.router.CallNodes(ctx, askStatus, rpc.None{}) {
-		if n, ok := cluster.NodeByID(f.router.State(), id); ok {
-			one.Node = n.Name
-			out.Nodes = append(out.Nodes, one)
-		}
+	reports, _ := f.router.Survey(ctx, statusTimeout, askStatus, rpc.None{})
+	for _, report := range reports {
+		report.Value.Node = report.Node.Name
+		out.Nodes = append(out.Nodes, report.Value)
 	}
 	slices.SortFunc(out.Nodes, func(a, b NodeStatus) int { return cmp.Compare(a.Node, b.Node) })
 	return out, nil

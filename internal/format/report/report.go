@@ -36,6 +36,7 @@ type Report struct {
 	Moving  []string   `json:"moving,omitempty"` // columns that always change, and are not compared
 	Columns []string   `json:"columns"`
 	Rows    [][]string `json:"rows"`
+	Silent  []string   `json:"silent_nodes,omitempty"` // whose part it lacks
 
 	Omitted int `json:"-"` // further rows, which a preview lacks
 }
@@ -103,7 +104,11 @@ func (r Report) WriteJSON(w io.Writer) error {
 	}
 	out := json.NewEncoder(w)
 	out.SetIndent("", "  ")
-	return out.Encode(map[string]any{"report": r.Kind, "time": r.Time.UTC(), "node": r.Node, "rows": rows})
+	document := map[string]any{"report": r.Kind, "time": r.Time.UTC(), "node": r.Node, "rows": rows}
+	if len(r.Silent) > 0 {
+		document["silent_nodes"] = r.Silent
+	}
+	return out.Encode(document)
 }
 
 // Difference is what became of a row between two reports.

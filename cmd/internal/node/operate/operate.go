@@ -16,7 +16,6 @@ import (
 	"muster/cmd/internal/node/hardening"
 	"muster/edges/http"
 	"muster/edges/http/adminapi"
-	"muster/feature/operations/activity"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -105,7 +104,7 @@ type Parts struct {
 	Run          func(ctx context.Context, name string) (any, error) // an operation, without any input; nil: none can
 	Certs        *certs.Set                                          // this node's certificates; may be nil
 	Figures      func(ctx context.Context) []adminapi.Figures        // asks all nodes
-	Census       func(ctx context.Context) activity.Census           // asks all nodes; may be nil
+	Activity     Activity                                            // may be nil
 	Seal         func(name, secret string) ([]byte, error)           // encrypts a secret for the log
 	NewToken     func(life time.Duration) (*log.Entry, pki.Token)
 	Backup       func(ctx context.Context, w io.Writer, req adminapi.BackupRequest, begin func(size int64)) error

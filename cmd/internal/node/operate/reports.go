@@ -20,7 +20,9 @@ import (
 	"muster/fsm/user"
 	"muster/internal/fault"
 	"muster/internal/format/report"
+	"muster/internal/model/usage"
 	"muster/internal/operation"
+	"muster/internal/silence"
 )
 
 // Kinds are the reports that Report makes.
@@ -70,7 +72,10 @@ func (o *Operator) Report(ctx context.Context, kind string, rows int) (report.Re
 	if do == nil {
 		return t.Report, fault.New(fault.NotFound, "report.make", kind, "there is no report of the type "+kind+"; see muster report --help")
 	}
+
+	ctx, silent := silence.Watch(ctx)
 	err := do(ctx, t)
+	t.Silent = silent.Names()
 	return t.Report, err
 }
 
@@ -121,6 +126,7 @@ func (o *Operator) tablesReport(ctx context.Context, t *table) error {
 	t.head(2, "log", "table", "equal", "nodes", "index")
 	t.Moving = []string{"index"}
 	for _, l := range append([]adminapi.Digests{d}, d.Logs...) {
+		silence.Note(ctx, l.Missing...)
 		for _, one := range l.Tables {
 			t.row(l.Log, one.Table, one.Equal, len(one.Digests), l.Index)
 		}
@@ -193,10 +199,6 @@ func (o *Operator) limitsReport(ctx context.Context, t *table) error {
 func (o *Operator) usersReport(ctx context.Context, t *table) error {
 	t.head(1, "user", "name", "e-mail", "may_log_in", "presence", "role", "home", "served_by_instead", "created", "last_login")
 	t.Moving = []string{"last_login"}
-	var census activity.Census
-	if o.p.Census != nil {
-		census = o.p.Census(ctx)
-	}
 	nodes, ahead := o.names(), fsm.ReadAhead(o.p.State)
 	servingNode := cluster.Resolver(o.p.State, cluster.Nodes(o.p.State))
 	user.Scan(o.p.State, "", "", func(u user.User) bool {
@@ -213,18 +215,30 @@ func (o *Operator) usersReport(ctx context.Context, t *table) error {
 		if u.Admin {
 			role = string(operation.Administrator)
 		}
-		t.row(u.Name, u.DisplayName, u.Email, activity.MayLogIn(ahead, u), u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly), lastLogin(census, u.Name))
+		t.row(u.Name, u.DisplayName, u.Email, activity.MayLogIn(ahead, u), u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly), o.lastLoginCell(ahead, u.Name))
 		return ctx.Err() == nil
 	})
 	return ctx.Err()
 }
 
-// lastLogin is empty for a user who has not logged in, and "unknown" if the user may have at a node that did not answer.
-func lastLogin(census activity.Census, name string) string {
-	if at := census.Users[name].Login; at != 0 {
-		return time.Unix(at, 0).UTC().Format(time.RFC3339)
+// Activity knows when users have logged in.
+type Activity interface {
+	Of(r fsm.Reader, name string) usage.Activity
+}
+
+func (o *Operator) lastLogin(r fsm.Reader, name string) time.Time {
+	if o.p.Activity == nil {
+		return time.Time{}
 	}
-	if len(census.Missing) > 0 {
+	return o.p.Activity.Of(r, name).LastLogin()
+}
+
+// lastLoginCell is empty for a user who has not logged in, and "unknown" if the user may have at another node.
+func (o *Operator) lastLoginCell(r fsm.Reader, name string) any {
+	if at := o.lastLogin(r, name); !at.IsZero() {
+		return at
+	}
+	if activity.Warning(o.p.State) != "" {
 		return "unknown"
 	}
 	return ""

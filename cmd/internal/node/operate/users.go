@@ -117,6 +117,7 @@ func (o *Operator) showUser(ctx context.Context, in *adminapi.ByUser) (adminapi.
 	access := o.p.Logins(ctx, adminapi.LoginQuery{User: u.Name})
 	before := func(v adminapi.Visit) bool { return v.At.Before(u.ExistsSince().Truncate(time.Second)) } // of an earlier user of that name
 	access.Logins, access.Refusals = slices.DeleteFunc(access.Logins, before), slices.DeleteFunc(access.Refusals, before)
+	out.LastLogin = o.lastLogin(o.p.State, u.Name)
 	out.Access, out.Waiting = &access, o.p.Router.Unsettled(u.Name)
 	return out, nil
 }

@@ -23,6 +23,7 @@ import (
 	"muster/internal/jid"
 	"muster/internal/model/tracing"
 	"muster/internal/operation"
+	"muster/internal/silence"
 	"muster/log"
 	"muster/monitor"
 	"muster/monitor/health"
@@ -134,7 +135,8 @@ func NewAt(tb testing.TB, version log.ClusterVersion) *World {
 			return w.Backup(out, req)
 		},
 		Liveness: func() operate.Liveness { return w.Live }, MessageVersion: w.Rig.M.Version,
-		Logins: func(_ context.Context, q adminapi.LoginQuery) adminapi.Logins {
+		Logins: func(ctx context.Context, q adminapi.LoginQuery) adminapi.Logins {
+			silence.Note(ctx, w.Logins.Missing...)
 			w.Asked = q
 			return w.Logins
 		},
