@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"slices"
+	"time"
 
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
+	"muster/replication/pki"
 )
 
 // Verify reads everything that the restores from this cluster's backups need. It unpacks nothing, so it needs no disk
@@ -61,7 +63,45 @@ func (a *Archiver) VerifyRest(ctx context.Context, s backupstore.Store, passphra
 	if err == nil {
 		err = result.Write(ctx, s, a.identity.ClusterID)
 	}
+	if err == nil {
+		err = a.recordVerdicts(ctx, j, now, before)
+	}
 	return cmp.Or(found.Failure, err)
+}
+
+// recordVerdicts stores what a verification has found out about each file.
+func (a *Archiver) recordVerdicts(ctx context.Context, j *judge, begun time.Time, before backupstore.Verification) error {
+	ended, _ := a.now() // the clock was good at the start
+	return backupstore.UpdateChecks(ctx, j.pool.store, a.identity.ClusterID, func(checks backupstore.Checks) {
+		for _, b := range j.survey.Own() {
+			var last backupfile.Check
+			if checks[b.Name].Of(b) {
+				last = checks[b.Name].Check
+			}
+			// Unless the Verification tracks damage from a manual check, it may be of a kind that only unpacking reveals.
+			stands := last.Result == backupfile.Damaged && last.By != "" && before.Damaged[b.Name].Problem == ""
+
+			switch d := j.Damaged[b.Name]; {
+			case stands, last.Ended.After(begun):
+			case d.Problem != "":
+				checks.Set(b, *d.Verdict(ended))
+			case j.Unknown[b.Name] != nil:
+			case last.Result == backupfile.Whole || j.opens(ctx, b.Name):
+				checks.Set(b, backupfile.Check{Result: backupfile.Whole, Begun: begun, Ended: ended, Contents: last.Contents})
+			case last.Result == backupfile.Damaged:
+				delete(checks, b.Name)
+			}
+		}
+	})
+}
+
+// opens reports whether the passphrase decrypts a backup. A matching checksum does not show that anyone can restore it.
+func (j *judge) opens(ctx context.Context, backup string) bool {
+	if j.hasPassphrase(backup) {
+		return true
+	}
+	_, err := storedManifest(ctx, j.pool.store, backup, pki.Secret(j.passphrase))
+	return err == nil
 }
 
 // reusedBy returns the names of the shared files that a backup has read instead of storing them.

@@ -2,7 +2,7 @@
 // expires them, archives the logs between them, and confirms restores (ADR 20).
 //
 // Invariants: only manual backups are stored at a location that lacks its repository ID; every node judges from the control log
-// whether backups are current; a listed backup is complete; verification changes nothing and gives a reason for each file that it cannot
+// whether backups are current; a listed backup is complete; verification changes no backup and gives a reason for each file that it cannot
 // open; the passphrase for daily backups is encrypted in the log and never shown; a node writes one backup at a time
 // and verifies one at a time.
 //
@@ -104,8 +104,7 @@ type Feature struct {
 	ctx    context.Context // of the job; nil: it does not run
 	work   sync.WaitGroup  // writes and checks
 	writes *backupfile.File
-	checks map[string]checked
-	handed []backupfile.File // the latest last
+	recent []backupfile.File // that this node has checked, the latest last
 	busy   bool              // a check is going on
 	failed *health.Alarm     // the latest backup was not written
 
@@ -133,7 +132,7 @@ var (
 
 // New returns the feature.
 func New() *Feature {
-	return &Feature{checks: map[string]checked{}, damaged: map[string]backupstore.Damage{},
+	return &Feature{damaged: map[string]backupstore.Damage{},
 		wakeSchedule: jobs.NewSignal(), wakeVerify: jobs.NewSignal(), wakeInspect: jobs.NewSignal(), registering: make(chan struct{}, 1)}
 }
 
@@ -150,7 +149,6 @@ func (f *Feature) Setup(reg *router.Registry) error {
 	reg.OnCallNode(askActivity, f.answerActivity)
 	reg.OnCallNode(askList, f.answerList)
 	reg.OnCallNode(askCheck, f.answerCheck)
-	reg.OnCallNode(askVerified, f.answerVerified)
 	if f.host != nil {
 		f.declareJobs(reg)
 	}

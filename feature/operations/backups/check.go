@@ -13,15 +13,8 @@ import (
 	"muster/internal/storage/backupstore"
 )
 
-// checked is the check of a file as it was then.
-type checked struct {
-	written time.Time
-	bytes   int64
-	check   *backupfile.Check
-}
-
-// maxHanded is how many results of files that were handed over a node remembers.
-const maxHanded = 5
+// maxRecent is how many of its checks a node remembers: the running one, and results that no repository holds.
+const maxRecent = 5
 
 // begin checks a backup in the background. done is closed when that has ended.
 func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadCloser, from backupstore.Store, passphrase string) (done <-chan struct{}, err error) {
@@ -39,13 +32,9 @@ func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadClos
 	}
 	by := operation.CallerOf(ctx)
 	check := &backupfile.Check{Result: backupfile.Running, By: by.Name, Begun: time.Now(), Total: file.Bytes}
-	if file.Handed {
-		file.Check = check
-		f.handed = append(f.handed, file)
-		f.handed = slices.Delete(f.handed, 0, max(0, len(f.handed)-maxHanded))
-	} else {
-		f.checks[file.Name] = checked{file.Written, file.Bytes, check}
-	}
+	file.Check = check
+	f.recent = append(f.recent, file)
+	f.recent = slices.Delete(f.recent, 0, max(0, len(f.recent)-maxRecent))
 	f.busy = true
 	ended := make(chan struct{})
 	ctx, cancel := context.WithCancel(operation.As(f.ctx, by))
@@ -55,17 +44,42 @@ func (f *Feature) begin(ctx context.Context, file backupfile.File, r io.ReadClos
 		defer r.Close()
 		contents, result, err := f.check(ctx, file.Name, r, from, passphrase, check)
 		f.recordCheck(ctx, file, from, passphrase, result, err)
-		f.mu.Lock()
-		check.Result, check.Ended, f.busy = result, time.Now(), false
+
+		verdict := *check // only this goroutine writes it
+		verdict.Result, verdict.Ended = result, time.Now()
 		if err != nil {
-			check.Problem = fault.Explain(err)
+			verdict.Problem = fault.Explain(err)
 		} else {
-			check.Contents, check.Done = &contents, check.Total
+			verdict.Contents, verdict.Done = &contents, verdict.Total
 		}
+		f.saveVerdict(ctx, file, from, verdict)
+
+		f.mu.Lock()
+		*check, f.busy = verdict, false
 		f.mu.Unlock()
 		f.r.Audit(ctx, "backup.check", file.Name, err)
 	})
 	return ended, nil
+}
+
+// saveVerdict stores a result next to the backup, where every node finds it. A failure to decrypt may be damage to the
+// file's beginning, so it ends a pass.
+func (f *Feature) saveVerdict(ctx context.Context, file backupfile.File, in backupstore.Store, verdict backupfile.Check) {
+	if verdict.Result == backupfile.Unchecked || file.Handed || f.guarded() {
+		return
+	}
+
+	err := backupstore.UpdateChecks(ctx, in, f.owner().ID, func(c backupstore.Checks) {
+		last := c[file.Name]
+		knownDamaged := last.Of(file) && last.Check.Result == backupfile.Damaged
+		if verdict.Result != backupfile.Locked || !knownDamaged {
+			c.Set(file, verdict)
+		}
+	})
+	if err != nil {
+		f.r.Logger().Warn("backup_check_not_saved", "backup", file.Name, "error", err)
+	}
+	f.listing.invalidate()
 }
 
 func (f *Feature) check(ctx context.Context, name string, r io.Reader, from backupstore.Store, passphrase string, c *backupfile.Check) (contents backupfile.Contents, result backupfile.Result, err error) {

@@ -13,10 +13,13 @@ import (
 )
 
 // inventory returns the backups in a store, and marks those of other clusters. If the store lacks the repository that
-// this node uses, it returns them with that error.
-func (f *Feature) inventory(ctx context.Context, s backupstore.Store) ([]backupfile.File, error) {
-	files, err := backupstore.BackupsWithRanges(ctx, s)
+// this node uses, it returns them with that error. checks adds their verification results, which the scheduler does not need.
+func (f *Feature) inventory(ctx context.Context, s backupstore.Store, checks bool) ([]backupfile.File, error) {
+	files, catalog, err := backupstore.InventoryWithRanges(ctx, s)
 	owner := f.owner()
+	if err == nil && checks && len(files) > 0 {
+		catalog.AddChecks(ctx, s, owner.ID, files, f.knownDamage())
+	}
 	if err == nil && len(owner.Sources) > 0 {
 		owner, err = owner.WithLineage(ctx, s)
 	}
@@ -51,7 +54,7 @@ const (
 func (f *Feature) stored(ctx context.Context, maxAge time.Duration) ([]backupfile.File, error) {
 	url := f.destination()
 	if url == "" {
-		return f.inventory(ctx, f.directory())
+		return f.inventory(ctx, f.directory(), false)
 	}
 	l := &f.listing
 	l.mu.Lock()
@@ -63,7 +66,7 @@ func (f *Feature) stored(ctx context.Context, maxAge time.Duration) ([]backupfil
 	store, err := f.store()
 	if files = nil; err == nil {
 		defer store.Close()
-		files, err = f.inventory(ctx, store)
+		files, err = f.inventory(ctx, store, true)
 	}
 	if err != nil && !isMissing(err) {
 		err = &fault.Error{Code: fault.Unavailable, Op: "backup.list", Subject: url, Text: textBackupUnlisted.Text(url, fault.Explain(err)), Err: err}
@@ -74,36 +77,28 @@ func (f *Feature) stored(ctx context.Context, maxAge time.Duration) ([]backupfil
 	return slices.Clone(files), err
 }
 
-// lastListed is stored for callers that cannot wait for a remote destination. The scheduler refreshes the listing.
-func (f *Feature) lastListed() ([]backupfile.File, error) {
-	url, l := f.destination(), &f.listing
-	if url == "" {
-		return f.inventory(context.Background(), f.directory())
-	}
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if l.url != url {
-		return nil, nil
-	}
-	return slices.Clone(l.files), l.err
-}
-
 func (l *listing) invalidate() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.at = time.Time{}
 }
 
-// annotate adds this node's name and its verification results to stored backups.
+// annotate adds this node's name to stored backups, and its own checks unless the repository has a later result.
 func (f *Feature) annotate(files []backupfile.File) {
 	name := f.node()
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for i := range files {
 		files[i].Node = name
-		if c, ok := f.checks[files[i].Name]; ok && c.written.Equal(files[i].Written) && c.bytes == files[i].Bytes {
-			now := *c.check
-			files[i].Check = &now
+		b := &files[i]
+		for _, checked := range slices.Backward(f.recent) {
+			if checked.Handed || checked.Name != b.Name || checked.Bytes != b.Bytes || !checked.Written.Equal(b.Written) {
+				continue
+			}
+			if b.Check == nil || !b.Check.AsOf().After(checked.Check.AsOf()) {
+				b.Check = new(*checked.Check)
+			}
+			break
 		}
 	}
 }
@@ -134,17 +129,18 @@ func (f *Feature) local() ([]backupfile.File, error) {
 	}
 	f.mu.Unlock()
 	dir := f.directory()
-	files, err := f.inventory(context.Background(), dir)
+	files, err := f.inventory(context.Background(), dir, true)
 	err = cmp.Or(err, markUnreachable(dir, files))
 	f.annotate(files)
 	files = append(writing, finished(files, writing)...)
 	name := f.node()
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	for _, h := range slices.Backward(f.handed) {
-		now := *h.Check
-		h.Check = &now
-		files = append(files, h)
+	for _, h := range slices.Backward(f.recent) {
+		if h.Handed {
+			h.Check = new(*h.Check)
+			files = append(files, h)
+		}
 	}
 	for i := range files {
 		files[i].Node = name

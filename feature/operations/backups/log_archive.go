@@ -18,7 +18,7 @@ var (
 	setLogInterval = config.Duration("backup.log_interval", time.Minute, 0, 24*time.Hour, config.Cluster,
 		"Recovery point objective (RPO) of continuous backup: the maximum time until a change is written to the archived log at the backup location. Requires backup.daily. 0: no log archiving or point-in-time restore.")
 	setVerifyInterval = config.Duration("backup.verify_interval", 7*24*time.Hour, 0, 365*24*time.Hour, config.Cluster,
-		"Maximum interval between automatic integrity checks of the stored full backups and the archived log. One also follows each full backup. 0: no such checks.")
+		"Maximum interval between automatic integrity checks of the stored full backups and the archived log. One also follows each scheduled full backup. Requires backup.daily; only a backup that the stored passphrase opens is shown as verified. 0: no such checks.")
 )
 
 const (

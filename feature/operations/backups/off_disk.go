@@ -28,7 +28,7 @@ func (f *Feature) checkOffDisk(ctx context.Context) ([]health.Result, error) {
 	if f.host == nil || f.guarded() || checklist.IsDismissed(f.r.State(), "backups") || !f.hasUsers() {
 		return nil, nil
 	}
-	return []health.Result{ruleOffDisk.Result(f.hasBackupOffDisk(ctx))}, nil
+	return []health.Result{ruleOffDisk.Result(f.hasBackupOffDisk(f.Folders(ctx)))}, nil
 }
 
 // hasUsers ignores administrators, because setup creates one.
@@ -40,7 +40,7 @@ func (f *Feature) hasUsers() (found bool) {
 	return found
 }
 
-func (f *Feature) hasBackupOffDisk(ctx context.Context) bool {
+func (f *Feature) hasBackupOffDisk(folders []backupfile.Folder) bool {
 	interval := time.Duration(f.r.Live().Int(state.FullDays)) * 24 * time.Hour
 	oldest := time.Now().Add(-max(lastUseTime, interval+fullBackupTime))
 	usable := func(b backupfile.File) bool {
@@ -48,7 +48,7 @@ func (f *Feature) hasBackupOffDisk(ctx context.Context) bool {
 		return !b.Partial && !b.Handed && !b.Foreign && !damaged && b.Written.After(oldest)
 	}
 
-	return slices.ContainsFunc(f.Folders(ctx), func(one backupfile.Folder) bool {
+	return slices.ContainsFunc(folders, func(one backupfile.Folder) bool {
 		return one.OffDataDisk && slices.ContainsFunc(one.Backups, usable)
 	})
 }

@@ -78,13 +78,13 @@ func (f *Feature) answerList(rpc.None) *backupfile.Folder {
 	return &out
 }
 
-// Folders asks all nodes for their backups, and adds those at the destination under this node's name.
+// Folders asks all nodes for their backups, and adds those at the destination under this node's name. It notes the
+// silent nodes in ctx.
 func (f *Feature) Folders(ctx context.Context) (all []backupfile.Folder) {
-	ctx, cancel := context.WithTimeout(ctx, askTime)
-	defer cancel()
-	for _, one := range f.r.CallNodes(ctx, askList, rpc.None{}) { // order: sorted below
-		if one != nil {
-			all = append(all, *one)
+	reports, _ := f.r.Survey(ctx, askTime, askList, rpc.None{})
+	for _, one := range reports {
+		if one.Value != nil {
+			all = append(all, *one.Value)
 		}
 	}
 	slices.SortFunc(all, func(a, b backupfile.Folder) int { return strings.Compare(a.Node, b.Node) })
@@ -173,14 +173,17 @@ func (f *Feature) checkHere(ctx context.Context, name, passphrase string) error 
 	if err != nil {
 		return err
 	}
+
+	// Listed first, so that a file that replaces it meanwhile does not get the verdict on the one that was opened.
+	stored, _, _ := backupstore.Inventory(ctx, f.directory()) // opening reports any failure
+	if remote, _ := f.stored(ctx, shownAge); f.destination() != "" {
+		stored = append(stored, remote...)
+	}
 	file, err := f.open(ctx, name)
 	if err != nil {
 		return err
 	}
-	stored, _, _ := backupstore.Inventory(ctx, f.directory()) // opening has reported any failure
-	if remote, _ := f.stored(ctx, shownAge); f.destination() != "" {
-		stored = append(stored, remote...)
-	}
+
 	listed := backupfile.File{Name: name, Bytes: file.size}
 	if i := slices.IndexFunc(stored, func(b backupfile.File) bool { return b.Name == name }); i >= 0 {
 		listed = stored[i]

@@ -127,10 +127,9 @@ type File struct {
 	Written time.Time `json:"written"`
 	Partial bool      `json:"partial,omitempty"` // it is being written
 	Handed  bool      `json:"handed,omitempty"`  // it came for its check, and is not kept
-	Check   *Check    `json:"check,omitempty"`   // the latest since the node started; nil: none
+	Check   *Check    `json:"check,omitempty"`   // the latest; nil: none
 
 	Restorable *Range `json:"restorable,omitempty"` // with the archived log; nil: only the backup itself
-	Passphrase uint32 `json:"-"`                    // keyed fingerprint of its passphrase; set if Restorable is
 
 	Needs string `json:"needs,omitempty"` // the directory of shared files without which it does not restore; "": none
 
@@ -180,12 +179,24 @@ const (
 type Check struct {
 	Result   Result    `json:"result"`
 	Problem  string    `json:"problem,omitempty"`
-	By       string    `json:"by"`
+	By       string    `json:"by"` // "": an automatic check, which unpacks nothing
 	Begun    time.Time `json:"begun"`
 	Ended    time.Time `json:"ended,omitzero"`
 	Done     int64     `json:"done"`  // bytes that were read,
 	Total    int64     `json:"total"` // of so many; 0: not known yet
 	Contents *Contents `json:"contents,omitempty"`
+}
+
+// AsOf returns the time by which checks of one file are ordered. A pass says nothing about damage that occurs while it
+// reads, and a running check is the latest.
+func (c *Check) AsOf() time.Time {
+	switch c.Result {
+	case Whole:
+		return c.Begun
+	case Running:
+		return c.Begun.AddDate(1, 0, 0)
+	}
+	return c.Ended
 }
 
 // Contents is what is in a backup that is whole.
@@ -253,7 +264,7 @@ func (f *File) merge(other File) {
 	}
 	f.Nodes = append(f.Nodes, other.Node)
 	slices.Sort(f.Nodes)
-	if c := other.Check; c != nil && (f.Check == nil || c.Begun.After(f.Check.Begun)) {
+	if c := other.Check; c != nil && (f.Check == nil || c.AsOf().After(f.Check.AsOf())) {
 		f.Node, f.Check = other.Node, c
 	}
 }

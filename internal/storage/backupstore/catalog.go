@@ -120,11 +120,12 @@ func (c Catalog) BasesOf(t Timeline, h Head) []Base {
 // BackupsWithRanges is Backups with the restorable time ranges. A range ends at the next base backup, at the end of
 // the timeline, or at damage that a verification or an inspection has found.
 func BackupsWithRanges(ctx context.Context, s Store) ([]backupfile.File, error) {
-	all, _, err := inventoryWithRanges(ctx, s)
+	all, _, err := InventoryWithRanges(ctx, s)
 	return all, err
 }
 
-func inventoryWithRanges(ctx context.Context, s Store) ([]backupfile.File, Catalog, error) {
+// InventoryWithRanges is BackupsWithRanges with the catalog.
+func InventoryWithRanges(ctx context.Context, s Store) ([]backupfile.File, Catalog, error) {
 	all, c, err := Inventory(ctx, s)
 	ranges := map[string]*backupfile.Range{}
 	for t := range c.timelines {
@@ -134,9 +135,6 @@ func inventoryWithRanges(ctx context.Context, s Store) ([]backupfile.File, Catal
 	}
 	for i := range all {
 		all[i].Restorable = ranges[all[i].Name]
-		if at := slices.IndexFunc(c.Bases, func(b Base) bool { return b.Backup == all[i].Name }); at >= 0 {
-			all[i].Passphrase = c.Bases[at].Passphrase
-		}
 	}
 	return all, c, err
 }

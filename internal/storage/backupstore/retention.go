@@ -39,7 +39,7 @@ func Postdated(b backupfile.File, now time.Time) bool { return b.Taken.After(now
 // Plan returns what has expired. It changes nothing. Postdated backups are retained, and displace no other.
 func (p Policy) Plan(ctx context.Context, s Store) (plan Plan, err error) {
 	plan.Owner, plan.Since = p.Owner, p.Now.Add(-p.Period)
-	all, c, err := inventoryWithRanges(ctx, s)
+	all, c, err := InventoryWithRanges(ctx, s)
 	if err != nil {
 		return plan, err
 	}
