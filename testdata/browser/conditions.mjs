@@ -67,7 +67,10 @@ const directory = spawn(process.env.BIN + "/muster", ["demo", "ldap", "--users",
 
 async function cutLDAPLink() {
   let told = "";
-  while (!told.includes("Ctrl-C")) told += await once(directory.stdout, "data");
+  for await (const part of directory.stdout.iterator({ destroyOnReturn: false })) {
+    told += part;
+    if (told.includes("Ctrl-C")) break;
+  }
   for (const command of told.split("authentication:")[1].split("\n").slice(1, 6)) execSync(command);
 
   const server = new URL(muster("settings", "get", "ldap.servers").trim().split(/[ ,]/)[0]);
@@ -122,7 +125,7 @@ async function damagedBackup() {
   await says(page, "A stored backup is damaged");
   await inspect("damaged-backup");
   on(2, "backup", "delete", name, "--yes");
-  await lacks("Active alarms A stored backup is damaged");
+  await page.waitForFunction(() => !document.querySelector("#active")?.textContent?.includes("damaged"), { polling: 500 });
 }
 
 async function lostMount() {

@@ -19,6 +19,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/silence"
+	"muster/monitor/health"
 )
 
 // view is what a page's template gets: its data as D, and methods for all that pages have in common.
@@ -163,7 +164,7 @@ func (v *view) Alarms() int {
 	if err != nil {
 		return 0
 	}
-	return len(a.Active)
+	return len(health.Distinct(a.Active))
 }
 
 // Op is what an operation's button says.

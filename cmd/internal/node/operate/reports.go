@@ -199,6 +199,14 @@ func (o *Operator) limitsReport(ctx context.Context, t *table) error {
 func (o *Operator) usersReport(ctx context.Context, t *table) error {
 	t.head(1, "user", "name", "e-mail", "may_log_in", "presence", "role", "home", "served_by_instead", "created", "last_login")
 	t.Moving = []string{"last_login"}
+	if activity.Warning(o.p.State) != "" { // a user may have logged in later at another node
+		for _, n := range cluster.Serving(cluster.Nodes(o.p.State)) {
+			if n.ID != o.p.Self {
+				silence.Note(ctx, n.Name)
+			}
+		}
+	}
+
 	nodes, ahead := o.names(), fsm.ReadAhead(o.p.State)
 	servingNode := cluster.Resolver(o.p.State, cluster.Nodes(o.p.State))
 	user.Scan(o.p.State, "", "", func(u user.User) bool {
