@@ -10,6 +10,6 @@ var (
 
 	MembershipPeriods = gate(11, "The times at which users join and leave groups are stored, so that a room message stays on the side of an ethical wall on which it was written.")
 	JoinRebalancing   = gate(11, "In balanced mode, a node that joins gets its share of users, except those who are assigned to a named node from now on.")
-	LastLogins        = gate(11, "Users' last logins and active days are replicated, so that they outlast a node. Until then, each node shows only its own.")
+	LastLogins        = gate(11, "Users' last logins and active days are replicated, so that they outlast a node.")
 	RestoredDetails   = gate(11, "A user who is restored under another JID keeps the title, department and phone numbers.")
 )

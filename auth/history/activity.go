@@ -1,8 +1,9 @@
 package history
 
 import (
-	"muster/internal/model/usage"
 	"time"
+
+	"muster/internal/model/usage"
 )
 
 // OnBehalf is the mechanism of a session that an application opens for a user. It is no activity of that user.
@@ -27,9 +28,9 @@ func (b *Book) Connected(user string, now time.Time) {
 	}
 }
 
-// EachActive calls fn for the users with any activity, until it returns false.
-func (b *Book) EachActive(fn func(user string, a usage.Activity) bool) error {
-	return b.store.Scan(key(""), []byte{keyPrefix + 1}, func(k, v []byte) bool {
+// EachActive calls fn for the users with any activity whose JID sorts after a given one, until it returns false.
+func (b *Book) EachActive(after string, fn func(user string, a usage.Activity) bool) error {
+	return b.store.Scan(key(after+"\x00"), []byte{keyPrefix + 1}, func(k, v []byte) bool {
 		user := string(k[1:])
 		a := b.decode(user, v).activity()
 		return a == usage.Activity{} || fn(user, a)

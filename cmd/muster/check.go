@@ -93,7 +93,7 @@ func (c *checkCmd) print(a *app, r health.Report) {
 		if one.Name == health.AlarmResult {
 			one.Alarms = nil // the title names it
 		}
-		for _, detail := range [][2]string{{"Problem", one.Problem}, {"Cause", one.Cause}, {"Fix", one.Fix}, {"Run", remedyCommand(one.Action, r.Node)}, {"Alarms", strings.Join(one.Alarms, ", ")}} {
+		for _, detail := range [][2]string{{"Nodes", strings.Join(one.UnnamedNodes(), ", ")}, {"Problem", one.Problem}, {"Cause", one.Cause}, {"Fix", one.Fix}, {"Run", remedyCommand(one.Action, r.Node)}, {"Alarms", strings.Join(one.Alarms, ", ")}} {
 			if detail[1] != "" {
 				fmt.Fprintf(a.out, "  %s: %s\n", detail[0], oneLine(detail[1]))
 			}

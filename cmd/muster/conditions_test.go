@@ -103,7 +103,7 @@ func alarmViews(conditions []health.Condition) []alarmView {
 		{"/api/status", get("/api/status"), every, reasonOf},
 		{"/api/check", get("/api/check"), checked, reasonOf},
 		{"/health/replication", get("/health/replication"), every, nameOnOthers},
-		{"/metrics", get("/metrics"), every, nameOnOthers},
+		{"/metrics", get("/metrics"), func(c health.Condition) bool { return c.Scope == health.Cluster || c.Separate }, nameOnOthers},
 		{"the overview", page(""), every, titleOf},
 		{"the alarms page", page("alarms"), every, reasonOf},
 		{"the troubleshooter", page("checks"), checked, reasonOf},

@@ -66,6 +66,14 @@ type Result struct {
 	explains []string
 }
 
+// UnnamedNodes returns the affected nodes, unless the title names them.
+func (r Result) UnnamedNodes() []string {
+	if !slices.ContainsFunc(r.On, func(node string) bool { return !strings.Contains(r.Title, node) }) {
+		return nil
+	}
+	return r.On
+}
+
 // AsNotice returns r, marked to be shown although it passed.
 func (r Result) AsNotice() Result {
 	r.Notice = true

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, execSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, renameSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -14,7 +14,6 @@ import { browse, choose, cluster, console_, inspectPage, logIn, muster, PATIENCE
 const problems = [];
 const dir = dirname(process.env.CLUSTER ?? "");
 const { browser, page } = await browse((text) => problems.push(text));
-page.setDefaultTimeout(2 * PATIENCE); // a node looks for its backup repository once a minute
 
 /**
  * Runs the CLI on a node.
@@ -23,8 +22,19 @@ page.setDefaultTimeout(2 * PATIENCE); // a node looks for its backup repository 
  */
 const on = (number, ...args) => execFileSync(process.env.BIN + "/muster", ["--data", cluster().nodes[number - 1].data, ...args], { encoding: "utf8" });
 
-/** @param {string} text */
-const lacks = (text) => page.waitForFunction((t) => !document.querySelector("main")?.innerText.includes(t), { polling: 500 }, text);
+/**
+ * Waits until a part of the page shows a text, or no longer does. A node looks for its backup repository once a minute.
+ * @param {string} selector
+ * @param {string} text
+ */
+async function shows(selector, text, wanted = true) {
+  let shown = "";
+  for (const deadline = Date.now() + 2 * PATIENCE; Date.now() < deadline; await sleep(500)) {
+    shown = await page.$eval(selector, (el) => el.textContent?.replace(/\s+/g, " ") ?? "");
+    if (shown.includes(text) === wanted) return;
+  }
+  assert.fail(`${selector} ${wanted ? "lacks" : "still has"} "${text}": ${shown}`);
+}
 
 /** @param {string} name */
 async function inspect(name) {
@@ -79,7 +89,7 @@ async function cutLDAPLink() {
   link.cut();
 
   await page.goto(console_());
-  await says(page, "LDAP servers are not responding on node3");
+  await shows("#tasks", "LDAP servers are not responding on node3");
   await says(page, "a critical alarm is active");
   assert.match(await page.$eval("#other", (el) => el.textContent ?? ""), /LDAP directory\s*Needs attention/);
   assert.match(await page.$eval("#served", (el) => el.textContent ?? ""), /node3\s*Needs attention/);
@@ -95,59 +105,64 @@ async function cutLDAPLink() {
 
   const repaired = await relay(Number(server.port), link.port);
   await page.goto(console_());
-  await lacks("LDAP servers are not responding");
+  await shows("#tasks", "LDAP servers are not responding", false);
   muster("settings", "reset", "ldap.servers", "--node", "node3");
   repaired.cut();
 }
 
 /**
- * Waits until a node lists a backup that it has written.
- * @param {number} number
+ * Waits until a node has written a backup.
+ * @param {string} node
+ * @param {string} kind
  * @returns {Promise<string>} its name
  */
-async function backupOf(number) {
+async function backupOf(node, kind) {
+  /** @type {{name: string, node: string, kind: string, partial?: boolean}[]} */
+  let all = [];
   for (const deadline = Date.now() + PATIENCE; Date.now() < deadline; await sleep(1000)) {
-    const name = on(number, "backup", "list").match(new RegExp(`\\S*node${number}\\S*\\.mbk|\\S+\\.mbk(?=.*node${number})`));
-    if (name) return name[0];
+    all = JSON.parse(muster("backup", "list", "--json")).backups ?? [];
+    const found = all.find((b) => b.node === node && b.kind === kind && !b.partial);
+    if (found) return found.name;
   }
-  throw new Error(`node${number} has no backup`);
+  throw new Error(`${node} has no ${kind} backup: ${JSON.stringify(all)}`);
 }
 
 async function damagedBackup() {
   on(2, "backup", "write");
-  const name = await backupOf(2), file = join(cluster().nodes[1].data + "-backups", name);
+  const name = await backupOf("node2", "manual"), file = join(cluster().nodes[1].data + "-backups", name);
   const bytes = readFileSync(file);
   bytes[bytes.length >> 1] ^= 1;
   writeFileSync(file, bytes);
   assert.throws(() => on(2, "backup", "check", name));
 
   await page.goto(console_() + "alarms");
-  await says(page, "A stored backup is damaged");
+  await shows("#active", "A stored backup is damaged");
   await inspect("damaged-backup");
   on(2, "backup", "delete", name, "--yes");
-  await page.waitForFunction(() => !document.querySelector("#active")?.textContent?.includes("damaged"), { polling: 500 });
+  await shows("#active", "A stored backup is damaged", false);
 }
 
 async function lostMount() {
   const folder = cluster().nodes[2].data + "-backups";
-  await backupOf(3);
+  await backupOf("node3", "scheduled");
   renameSync(folder, folder + ".away");
 
   await page.goto(console_());
-  await says(page, "The backup repository is missing on node3");
+  await shows("#tasks", "The backup repository is missing on node3");
   await inspect("lost-mount");
 
-  execSync(`rm -rf '${folder}'`);
+  rmSync(folder, { recursive: true, force: true });
   renameSync(folder + ".away", folder);
-  await lacks("The backup repository is missing");
+  await shows("#tasks", "The backup repository is missing", false);
 }
 
 try {
   await logIn(page);
   await cutLDAPLink();
+  muster("settings", "set", "backup.daily", "02:30", "--node", "node3");
   execFileSync(process.env.BIN + "/muster", ["--data", cluster().nodes[0].data, "secret", "set", "backup-passphrase"], { input: "a passphrase for the test\n" });
-  await damagedBackup();
   await lostMount();
+  await damagedBackup();
   assert.deepEqual(problems, []);
 } finally {
   directory.kill("SIGINT");

@@ -264,7 +264,7 @@ func assemble(release string) ([]router.Feature, []operation.Operation) {
 		acme.New(),
 		notifier,
 		backup,
-		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts, ActiveUsers: active.ActiveUsers}),
+		checklist.New(checklist.Sources{Backups: backup.Unfinished, Alarms: notifier.Unfinished, UploadHosts: uploads.URLHosts, Activity: active}),
 		active,
 		integrations.New(),
 		jobs.New(),

@@ -47,7 +47,7 @@ func (n *Node) polledAlarms(logs [][]replication.NodeHealth) []health.Alarm {
 	all := slices.Concat(
 		n.downAlarms(), n.faultAlarms(), n.drainAlarms(), n.haAlarms(), n.quorumAlarms(), n.rollbackAlarms(), n.compareTables(logs),
 		sessionCopyAlarms(n.router.CopyFailures(), cluster.Nodes(n.machine)), n.certificateAlarms(), n.caSettingAlarms(),
-		n.imbalance.alarms(n.machine, time.Now()),
+		n.imbalance.alarms(n.machine, time.Now(), n.alarms.Active()),
 	)
 	for _, g := range n.logs() {
 		all = append(all, catchUpAlarms(g.Name(), g.Status())...)

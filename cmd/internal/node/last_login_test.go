@@ -3,6 +3,7 @@ package node
 import (
 	"encoding/json"
 	"fmt"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,6 +13,7 @@ import (
 	"muster/feature/operations/activity"
 	activitystate "muster/feature/operations/activity/state"
 	"muster/fsm/user"
+	"muster/internal/admin/activityapi"
 	"muster/log"
 	"muster/replication"
 	"muster/router"
@@ -86,4 +88,26 @@ func testLastLoginOutlivesItsNode(t *testing.T) {
 	if text, _ := json.Marshal(shown); err != nil || !shown.LastLoginUnlisted() {
 		t.Errorf("%s, %v", text, err)
 	}
+}
+
+func TestLastLoginsBeforeTheRaise(t *testing.T) {
+	nodetest.Run(t, func(t *testing.T) {
+		first := newMachine(t, "n1")
+		first.features = append(first.features, func() router.Feature { return activity.New() })
+		name := "ann@" + nodetest.Domain
+		first.seedRelease(log.ServingVersion, user.CreateEntry(user.User{Name: name, IM: true}))
+		first.boot()
+		nodetest.AwaitReady(t, first.Node)
+		second := first.admit("n2")
+		nodetest.AwaitReady(t, second.Node)
+
+		second.auth.RecordLogin(history.Visit{At: time.Now(), User: name})
+		time.Sleep(time.Minute)
+		first.wantVersion(log.ServingVersion, "in the rollback period")
+
+		got, err := activityapi.OpActivity.Do(first.asAdministrator(), first.Router().Executor(), activityapi.Query{})
+		if err != nil || !strings.HasPrefix(got.Text, "1 of 1 users") || got.Warning != "" {
+			t.Errorf("got %+v, %v", got, err)
+		}
+	})
 }

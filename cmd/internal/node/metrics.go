@@ -2,6 +2,7 @@ package node
 
 import (
 	"strconv"
+	"strings"
 
 	"muster/fsm/cluster"
 	"muster/fsm/user"
@@ -131,6 +132,9 @@ func (n *Node) serviceSamples() []metric.Sample {
 		out = append(out, metric.Gauge("muster_service_started", "1 if the service is STARTED.", metric.Flag(s.State == monitor.Started), metric.Label{Name: "service", Value: s.Name}))
 	}
 	for _, a := range n.alarms.Active() {
+		if strings.Contains(a.Name, "@") && !a.Condition().Separate { // its own node exports it, and a second name would alert twice
+			continue
+		}
 		out = append(out, metric.Gauge("muster_alarm_active", "1 for each active alarm.", 1, metric.Label{Name: "alarm", Value: a.Name}, metric.Label{Name: "severity", Value: string(a.Severity)}))
 	}
 	raised, cleared := n.alarms.Counts()

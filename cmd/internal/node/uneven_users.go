@@ -2,12 +2,14 @@ package node
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/phrase"
+	"muster/log"
 	"muster/monitor/health"
 )
 
@@ -29,7 +31,8 @@ var (
 // imbalance watches how the users are spread. Only the health poll uses it.
 type imbalance struct{ since time.Time }
 
-func (b *imbalance) alarms(r fsm.Reader, now time.Time) []health.Alarm {
+// alarms skips the delay if the alarm is active in the cluster, so that it outlasts a rolling restart.
+func (b *imbalance) alarms(r fsm.Reader, now time.Time, active []health.Alarm) []health.Alarm {
 	if !isUneven(r) {
 		b.since = time.Time{}
 		return nil
@@ -38,7 +41,8 @@ func (b *imbalance) alarms(r fsm.Reader, now time.Time) []health.Alarm {
 	if b.since.IsZero() {
 		b.since = now
 	}
-	if now.Sub(b.since) < unevenDelay {
+	raised := slices.ContainsFunc(active, func(a health.Alarm) bool { return a.Is(alarmUneven) })
+	if !raised && now.Sub(b.since) < unevenDelay {
 		return nil
 	}
 
@@ -53,7 +57,7 @@ func (b *imbalance) alarms(r fsm.Reader, now time.Time) []health.Alarm {
 // isUneven reports whether many users should move and nothing is about to move them. Pinned users are where they belong.
 func isUneven(r fsm.Reader) bool {
 	moves := cluster.Unbalanced(r)
-	if moves < unevenUsers {
+	if moves < unevenUsers || !cluster.AtLeast(r, log.JoinRebalancing) { // before, nobody can be pinned
 		return false
 	}
 

@@ -54,17 +54,22 @@ func TestUnevenUsersAlarm(t *testing.T) {
 			}
 
 			var b imbalance
-			if early := b.alarms(r.M, fsmtest.Start); early != nil {
+			if early := b.alarms(r.M, fsmtest.Start, nil); early != nil {
 				t.Errorf("at once: %v", early)
 			}
-			got := b.alarms(r.M, fsmtest.Start.Add(time.Hour))
+			got := b.alarms(r.M, fsmtest.Start.Add(time.Hour), nil)
 			raised := len(got) > 0
 			if raised != (tt.want != "") || raised && !strings.Contains(got[0].Reason, tt.want) {
 				t.Errorf("after an hour: %v, want %q", got, tt.want)
 			}
 
+			var restarted imbalance
+			if again := restarted.alarms(r.M, fsmtest.Start, got); len(again) != len(got) {
+				t.Errorf("after a restart: %v, want %v", again, got)
+			}
+
 			r.Must(cluster.BalanceEntry(false))
-			if left := b.alarms(r.M, fsmtest.Start.Add(2*time.Hour)); left != nil {
+			if left := b.alarms(r.M, fsmtest.Start.Add(2*time.Hour), nil); left != nil {
 				t.Errorf("after the remedy: %v", left)
 			}
 		})

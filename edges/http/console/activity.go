@@ -1,6 +1,7 @@
 package console
 
 import (
+	"context"
 	"time"
 
 	"muster/fsm/user"
@@ -33,7 +34,9 @@ func (q *request) activity() *activityapi.Activity {
 		return last.result
 	}
 
-	out, err := activityapi.OpActivity.Do(q.Context(), q.c.o.Executor, activityapi.Query{})
+	ctx, cancel := context.WithTimeout(q.Context(), overviewChecklistTime)
+	defer cancel()
+	out, err := activityapi.OpActivity.Do(ctx, q.c.o.Executor, activityapi.Query{})
 	if err != nil {
 		return nil // the overview is useful without it
 	}
@@ -41,7 +44,9 @@ func (q *request) activity() *activityapi.Activity {
 	out.Days = out.Days[max(0, len(out.Days)-overviewDays):]
 	out.Groups = out.Groups[:min(len(out.Groups), overviewGroups)]
 
-	reuse := time.Duration(user.Count(q.c.o.State)/1000) * reusePerThousand
-	q.c.activity.Store(&countedActivity{&out, q.c.now().Add(reuse)})
+	if out.Warning == "" { // a node that did not answer may be back at the next reload
+		reuse := time.Duration(user.Count(q.c.o.State)/1000) * reusePerThousand
+		q.c.activity.Store(&countedActivity{&out, q.c.now().Add(reuse)})
+	}
 	return &out
 }

@@ -12,6 +12,7 @@ import (
 	"math"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"muster/auth/history"
@@ -45,6 +46,8 @@ type Feature struct {
 	wake     jobs.Signal
 	caughtUp bool // the history has been compared with the table; only the job uses this
 
+	census atomic.Pointer[census]
+
 	mu      sync.Mutex
 	pending map[string]state.Sighting // not replicated yet, by JID
 }
@@ -59,6 +62,7 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.r, f.host = reg.Router(), router.Part[Host](reg.Env())
 	if f.host != nil {
+		reg.OnCallNode(askPage, f.answerPage)
 		reg.Schedule(router.Job{Name: "activity", Where: jobs.EveryNode, Every: sampleEvery, Delayed: true, Step: f.sampleSessions})
 		reg.Schedule(router.Job{Name: "activity/replicate", Where: jobs.EveryNode, Wake: f.wake, Tables: []fsm.AnyTable{cluster.InfoTable}, Step: f.replicate})
 	}
@@ -94,10 +98,11 @@ func (f *Feature) Of(r fsm.Reader, name string) usage.Activity {
 	seen, ok := f.pending[name]
 	f.mu.Unlock()
 
+	known := state.Of(r, name).Merge(f.gathered()[name])
 	if !ok || seen.Holder(r) != name {
-		return state.Of(r, name)
+		return known
 	}
-	return seen.Merge(state.Of(r, name))
+	return seen.Merge(known)
 }
 
 // ActiveUsers yields the JIDs and aliases that have any activity, some of them twice.
@@ -105,6 +110,11 @@ func (f *Feature) ActiveUsers(r fsm.Reader) iter.Seq[string] {
 	return func(yield func(string) bool) {
 		for _, seen := range f.unreplicated() {
 			if name := seen.Holder(r); name != "" && !yield(name) {
+				return
+			}
+		}
+		for name := range f.gathered() { // order: any
+			if !yield(name) {
 				return
 			}
 		}
@@ -146,7 +156,7 @@ func (f *Feature) replicate(ctx context.Context) (bool, error) {
 
 // catchUp queues what this node's history has and the table lacks.
 func (f *Feature) catchUp(ctx context.Context) error {
-	err := f.host.LoginHistory().EachActive(func(name string, a usage.Activity) bool {
+	err := f.host.LoginHistory().EachActive("", func(name string, a usage.Activity) bool {
 		if stored := state.Of(f.r.State(), name); stored.Merge(a) != stored {
 			f.NoteActivity(name, a)
 		}

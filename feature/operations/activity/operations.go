@@ -9,13 +9,11 @@ import (
 	bots "muster/feature/identity/bots/state"
 	groups "muster/feature/identity/groups/state"
 	"muster/fsm"
-	"muster/fsm/cluster"
 	"muster/fsm/user"
 	"muster/internal/admin/activityapi"
 	"muster/internal/model/usage"
 	"muster/internal/operation"
 	"muster/internal/phrase"
-	"muster/log"
 )
 
 const (
@@ -23,10 +21,7 @@ const (
 	weekDays  = 7
 )
 
-var (
-	textSummary = phrase.New("activity.summary", "%d of %d users have logged in. The users report (muster report make users) has each user's last login.")
-	textLocal   = phrase.New("activity.local", "The logins at other nodes are missing until the cluster version is raised; see muster upgrade status.")
-)
+var textSummary = phrase.New("activity.summary", "%d of %d users have logged in. The users report (muster report make users) has each user's last login.")
 
 // Operations implements operation.Declarer.
 func (f *Feature) Operations() []operation.Operation {
@@ -38,22 +33,14 @@ func MayLogIn(r fsm.Reader, u user.User) bool { return u.Active() && !isBot(r, u
 
 func isBot(r fsm.Reader, name string) bool { return bots.BotID(r, name) != 0 }
 
-// Warning says why this node may not know all logins; "" if it does.
-func Warning(r fsm.Reader) string {
-	if cluster.AtLeast(r, log.LastLogins) || len(cluster.Nodes(r)) == 1 {
-		return ""
-	}
-	return textLocal.Text()
-}
-
-func (f *Feature) activity(_ context.Context, in *activityapi.Query) (*activityapi.Activity, error) {
+func (f *Feature) activity(ctx context.Context, in *activityapi.Query) (*activityapi.Activity, error) {
 	r := f.r.State()
 	listed, err := listedGroups(r, in.Group)
 	if err != nil {
 		return nil, err
 	}
 
-	now := time.Now().UTC()
+	warning, now := f.Gather(ctx), time.Now().UTC()
 	users, ahead := make(map[string]usage.Activity, user.Count(r)), fsm.ReadAhead(r)
 	user.ScanListings(r, "", func(u user.Listing) bool {
 		isSelected := in.Group == "" || groups.Grants(ahead, listed[0].ID, u.Name)
@@ -63,7 +50,7 @@ func (f *Feature) activity(_ context.Context, in *activityapi.Query) (*activitya
 		return true
 	})
 
-	out := &activityapi.Activity{Warning: Warning(r), Days: countDays(users, now), Groups: []activityapi.Group{}}
+	out := &activityapi.Activity{Warning: warning, Days: countDays(users, now), Groups: []activityapi.Group{}}
 	for _, g := range listed {
 		if line := countGroup(r, g, users, now); line.Members > 0 {
 			out.Groups = append(out.Groups, line)

@@ -7,11 +7,11 @@ package checklist
 import (
 	"context"
 	"crypto/x509"
-	"iter"
 	"slices"
 	"sync"
 	"time"
 
+	"muster/feature/operations/activity"
 	"muster/fsm"
 	"muster/fsm/cluster"
 	"muster/internal/fault"
@@ -41,8 +41,7 @@ type Sources struct {
 	// UploadHosts returns the host names in new upload URLs, and whether files.address sets them.
 	UploadHosts func() (hosts []string, configured bool)
 
-	// ActiveUsers yields who has logged in.
-	ActiveUsers func(fsm.Reader) iter.Seq[string]
+	Activity *activity.Feature // knows who has logged in
 }
 
 // Host is what the checklist needs of its node.

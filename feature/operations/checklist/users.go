@@ -43,14 +43,15 @@ func (f facts) contacts(context.Context) (string, error) {
 	return textNoContacts.Text(), nil
 }
 
-func (f facts) login(context.Context) (string, error) {
-	for name := range f.ActiveUsers(f.state) {
+func (f facts) login(ctx context.Context) (string, error) {
+	warning := f.Activity.Gather(ctx)
+	for name := range f.Activity.ActiveUsers(f.state) {
 		if u, ok := user.Get(f.state, name); ok && f.isEmployee(u) {
 			return "", nil
 		}
 	}
 
-	if warning := activity.Warning(f.state); warning != "" {
+	if warning != "" {
 		return "", fault.New(fault.Unavailable, "checklist.list", "login", warning)
 	}
 	return textNoLogin.Text(), nil

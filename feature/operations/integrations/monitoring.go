@@ -15,7 +15,7 @@ var (
 		Title: "%s rejected the credentials", Check: "outside-credentials", Group: health.Integrations, Page: "integrations/outbound", System: "SYSTEM", Action: "integration.resume system=SYSTEM",
 		Effect: "An outside system, such as CUCM, rejected Muster's credentials. To avoid an account lockout, no node retries the credentials until you change them or `outbound.credentials_pause` ends.",
 		Remedy: "Set the correct credentials. If you fixed the account in the outside system instead, resume the attempts."})
-	alarmStale = health.DeclareAlarm(health.Condition{Name: "no-recent-success/SYSTEM", Scope: health.Cluster, Severity: health.Warning,
+	alarmStale = health.DeclareAlarm(health.Condition{Name: "no-recent-success/SYSTEM", Scope: health.Node, Severity: health.Warning,
 		Title: "No recent request to %s has succeeded", Page: "integrations/outbound", System: "SYSTEM", Action: "integration.status system=SYSTEM",
 		Effect: "Requests to the named outside system have not succeeded for longer than expected. Muster keeps the data it already has and retries.",
 		Remedy: "Read the last error in the system's status, and fix its cause."})

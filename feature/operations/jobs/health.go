@@ -16,10 +16,11 @@ func (f *Feature) Checks() []health.Check {
 		all, silent := f.collect(ctx)
 		for _, j := range all {
 			if j.State == failing {
-				results = append(results, alarmFailed.Of(j.Job).Result(false).Because(textFailed.Text(j.Job, j.LastError)))
+				r := alarmFailed.Of(j.Job).Result(false).Because(textFailed.Text(j.Job, j.LastError))
+				r.On = []string{j.Node}
+				results = append(results, r)
 			}
 		}
-		results = slices.CompactFunc(results, func(a, b health.Result) bool { return a.Subject == b.Subject })
 		if len(results)+len(silent) == 0 {
 			results = append(results, alarmFailed.Result(true))
 		}

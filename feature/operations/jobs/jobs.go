@@ -34,7 +34,7 @@ const (
 )
 
 var (
-	alarmFailed = health.DeclareAlarm(health.Condition{Name: "job-failed/JOB", Scope: health.Cluster, Severity: health.Warning,
+	alarmFailed = health.DeclareAlarm(health.Condition{Name: "job-failed/JOB", Scope: health.Node, Severity: health.Warning,
 		Title: "Background job %s is failing", Check: "jobs", Passed: "No background job is failing", Group: health.Services, Page: "do/job.list", Action: "job.list job=JOB",
 		Effect: "The job's work is delayed. It is retried with a backoff, and raises the alarm after five minutes of failures.",
 		Remedy: "Read the job's error, and fix its cause. Report a panic as a bug, with the stack from the node's log."})

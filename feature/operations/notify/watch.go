@@ -135,6 +135,9 @@ func (w *watch) changes(now time.Time, after time.Duration, open map[string]stat
 		}
 	}
 	for name, a := range open {
+		if _, node, own := strings.Cut(name, "@"); own { // release 2.0 also lists the nodes that have repeated it
+			a.Nodes = []string{node}
+		}
 		unknown := len(a.Nodes) > 0 && !slices.ContainsFunc(a.Nodes, func(n string) bool { return !slices.Contains(silent, n) })
 		if seen[name] || unknown { // what a node that does not answer said last stays
 			continue

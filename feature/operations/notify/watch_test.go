@@ -77,3 +77,11 @@ func TestNotificationNames(t *testing.T) {
 		t.Errorf("got %q, want %q", got, want)
 	}
 }
+
+func TestOwnAlarmOutlastsItsNode(t *testing.T) {
+	w := &watch{came: map[string]time.Time{}, went: map[string]time.Time{}}
+	open := map[string]state.Alarm{"certificate@n2": {Name: "certificate@n2", Nodes: []string{"n1", "n2", "n3"}}}
+	if _, went := w.changes(time.Now(), 0, open, nil, []string{"n2"}); went != nil {
+		t.Errorf("cleared %v", went)
+	}
+}

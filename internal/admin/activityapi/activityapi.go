@@ -16,7 +16,7 @@ type Query struct {
 // Activity is the result of user.activity.
 type Activity struct {
 	operation.Sentence
-	Warning string  `json:"warning,omitempty"` // says why logins are missing
+	Warning string  `json:"warning,omitempty"` // names the nodes whose logins are missing
 	Days    []Day   `json:"days"`              // oldest first
 	Groups  []Group `json:"groups"`            // those with the most members who have not logged in come first
 }

@@ -199,14 +199,7 @@ func (o *Operator) limitsReport(ctx context.Context, t *table) error {
 func (o *Operator) usersReport(ctx context.Context, t *table) error {
 	t.head(1, "user", "name", "e-mail", "may_log_in", "presence", "role", "home", "served_by_instead", "created", "last_login")
 	t.Moving = []string{"last_login"}
-	if activity.Warning(o.p.State) != "" { // a user may have logged in later at another node
-		for _, n := range cluster.Serving(cluster.Nodes(o.p.State)) {
-			if n.ID != o.p.Self {
-				silence.Note(ctx, n.Name)
-			}
-		}
-	}
-
+	incomplete := o.p.Activity != nil && o.p.Activity.Gather(ctx) != ""
 	nodes, ahead := o.names(), fsm.ReadAhead(o.p.State)
 	servingNode := cluster.Resolver(o.p.State, cluster.Nodes(o.p.State))
 	user.Scan(o.p.State, "", "", func(u user.User) bool {
@@ -223,7 +216,7 @@ func (o *Operator) usersReport(ctx context.Context, t *table) error {
 		if u.Admin {
 			role = string(operation.Administrator)
 		}
-		t.row(u.Name, u.DisplayName, u.Email, activity.MayLogIn(ahead, u), u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly), o.lastLoginCell(ahead, u.Name))
+		t.row(u.Name, u.DisplayName, u.Email, activity.MayLogIn(ahead, u), u.Presence, role, nodes[a.Home], instead, u.Created.Format(time.DateOnly), o.lastLoginCell(ahead, u.Name, incomplete))
 		return ctx.Err() == nil
 	})
 	return ctx.Err()
@@ -231,6 +224,7 @@ func (o *Operator) usersReport(ctx context.Context, t *table) error {
 
 // Activity knows when users have logged in.
 type Activity interface {
+	Gather(ctx context.Context) (warning string)
 	Of(r fsm.Reader, name string) usage.Activity
 }
 
@@ -241,12 +235,12 @@ func (o *Operator) lastLogin(r fsm.Reader, name string) time.Time {
 	return o.p.Activity.Of(r, name).LastLogin()
 }
 
-// lastLoginCell is empty for a user who has not logged in, and "unknown" if the user may have at another node.
-func (o *Operator) lastLoginCell(r fsm.Reader, name string) any {
+// lastLoginCell is empty for a user who has not logged in, and "unknown" if the user may have at a node that did not answer.
+func (o *Operator) lastLoginCell(r fsm.Reader, name string, incomplete bool) any {
 	if at := o.lastLogin(r, name); !at.IsZero() {
 		return at
 	}
-	if activity.Warning(o.p.State) != "" {
+	if incomplete {
 		return "unknown"
 	}
 	return ""
