@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, execSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
+import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -129,16 +129,24 @@ async function backupOf(node, kind) {
 
 async function damagedBackup() {
   on(2, "backup", "write");
-  const name = await backupOf("node2", "manual"), file = join(cluster().nodes[1].data + "-backups", name);
-  const bytes = readFileSync(file);
-  bytes[bytes.length >> 1] ^= 1;
-  writeFileSync(file, bytes);
+  const name = await backupOf("node2", "manual"), folder = cluster().nodes[1].data + "-backups";
+  const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).map((file) => join(folder, file)).filter((file) => statSync(file).isFile());
+  const [largest] = files.sort((a, b) => statSync(b).size - statSync(a).size);
+  const flipBit = () => {
+    const bytes = readFileSync(largest);
+    bytes[bytes.length - 1] ^= 1;
+    writeFileSync(largest, bytes);
+  };
+
+  flipBit();
   assert.throws(() => on(2, "backup", "check", name));
 
   await page.goto(console_() + "alarms");
   await shows("#active", "A stored backup is damaged");
   await inspect("damaged-backup");
-  on(2, "backup", "delete", name, "--yes");
+
+  flipBit();
+  on(2, "backup", "check", name);
   await shows("#active", "A stored backup is damaged", false);
 }
 

@@ -40,12 +40,13 @@ func (q Query) selects(system string) bool {
 type Status struct {
 	operation.Sentence
 	Servers []Server `json:"servers"`
-	Alarms  []string `json:"alarms,omitempty"` // names of the systems' active alarms
+
+alarms []string // names of the systems' active alarms, which the sentence lists
 }
 
 // IsFailing reports whether a server needs attention.
 func (s Status) IsFailing() bool {
-	return len(s.Alarms) > 0 || slices.ContainsFunc(s.Servers, Server.failing)
+	return len(s.alarms) > 0 || slices.ContainsFunc(s.Servers, Server.failing)
 }
 
 // Server is one server of a system, as one node sees it.
@@ -111,9 +112,9 @@ func (f *Feature) status(ctx context.Context, q *Query) (*Status, error) {
 	}
 
 	out := summarize(rows)
-	out.Alarms = f.alarmsOf(q)
-	if len(out.Alarms) > 0 {
-		out.Text = textAlarms.Text(out.Text, strings.Join(out.Alarms, ", "))
+	out.alarms = f.alarmsOf(q)
+	if len(out.alarms) > 0 {
+		out.Text = textAlarms.Text(out.Text, strings.Join(out.alarms, ", "))
 	}
 	return out, nil
 }
