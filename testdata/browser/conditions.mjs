@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { execFileSync, execSync, spawn } from "node:child_process";
 import { once } from "node:events";
-import { readdirSync, readFileSync, renameSync, rmSync, statSync, writeFileSync } from "node:fs";
+import { readFileSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import { connect, createServer } from "node:net";
 import { dirname, join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
@@ -113,46 +113,42 @@ async function cutLDAPLink() {
 /**
  * Waits until a node has written a backup.
  * @param {string} node
- * @param {string} kind
  * @returns {Promise<string>} its name
  */
-async function backupOf(node, kind) {
-  /** @type {{name: string, node: string, kind: string, partial?: boolean}[]} */
+async function backupOf(node) {
+  /** @type {{name: string, node: string, partial?: boolean}[]} */
   let all = [];
   for (const deadline = Date.now() + PATIENCE; Date.now() < deadline; await sleep(1000)) {
     all = JSON.parse(muster("backup", "list", "--json")).backups ?? [];
-    const found = all.find((b) => b.node === node && b.kind === kind && !b.partial);
+    const found = all.find((b) => b.node === node && !b.partial);
     if (found) return found.name;
   }
-  throw new Error(`${node} has no ${kind} backup: ${JSON.stringify(all)}`);
+  throw new Error(`${node} has no backup: ${JSON.stringify(all)}`);
 }
 
 async function damagedBackup() {
-  on(2, "backup", "write");
-  const name = await backupOf("node2", "manual"), folder = cluster().nodes[1].data + "-backups";
-  const files = readdirSync(folder, { recursive: true, encoding: "utf8" }).map((file) => join(folder, file)).filter((file) => statSync(file).isFile());
-  const [largest] = files.sort((a, b) => statSync(b).size - statSync(a).size);
+  const name = await backupOf("node3"), file = join(cluster().nodes[2].data + "-backups", name);
   const flipBit = () => {
-    const bytes = readFileSync(largest);
-    bytes[bytes.length - 1] ^= 1;
-    writeFileSync(largest, bytes);
+    const bytes = readFileSync(file);
+    bytes[bytes.length >> 1] ^= 1;
+    writeFileSync(file, bytes);
   };
 
   flipBit();
-  assert.throws(() => on(2, "backup", "check", name));
+  assert.throws(() => on(3, "backup", "check", name));
 
   await page.goto(console_() + "alarms");
   await shows("#active", "A stored backup is damaged");
   await inspect("damaged-backup");
 
   flipBit();
-  on(2, "backup", "check", name);
+  on(3, "backup", "check", name);
   await shows("#active", "A stored backup is damaged", false);
 }
 
 async function lostMount() {
   const folder = cluster().nodes[2].data + "-backups";
-  await backupOf("node3", "scheduled");
+  await backupOf("node3");
   renameSync(folder, folder + ".away");
 
   await page.goto(console_());
