@@ -16,13 +16,16 @@ import (
 // lookStep is the time between looks at the alarms.
 const lookStep = 2 * time.Second
 
+// recheckTime is how long a node may take after a restart to find its faults again.
+const recheckTime = time.Minute
+
 // maxNoted is how many alarms one entry notes; the others come with the next.
 const maxNoted = 50
 
 // watch is what the leader remembers between looks. Another leader begins anew, which costs notify.after.
 type watch struct {
 	came map[string]time.Time // alarms that are not noted yet, and when they were first seen
-	went map[string]time.Time // noted alarms that are not seen any more, and since when
+	went map[string]time.Time // noted alarms that are not seen any more, and from when that counts
 }
 
 // lead marks this node as the one that records and sends the cluster's alarms.
@@ -139,7 +142,10 @@ func (w *watch) changes(now time.Time, after time.Duration, open map[string]stat
 			a.Nodes = []string{node}
 		}
 		unknown := len(a.Nodes) > 0 && !slices.ContainsFunc(a.Nodes, func(n string) bool { return !slices.Contains(silent, n) })
-		if seen[name] || unknown { // what a node that does not answer said last stays
+		if unknown { // what a node that does not answer said last stays
+			w.went[name] = now.Add(recheckTime)
+		}
+		if seen[name] || unknown {
 			continue
 		}
 		if w.went[name].IsZero() {

@@ -35,7 +35,13 @@ func TestChanges(t *testing.T) {
 		{95, []state.Alarm{warning}, nil, ""}, // it was over for too short a time
 		{100, nil, nil, ""},
 		{110, nil, nil, "-a"},
-		{120, nil, nil, ""},
+		{120, []state.Alarm{warning}, nil, ""},
+		{130, []state.Alarm{warning}, nil, "+a warning"},
+		{140, nil, []string{"n1"}, ""},
+		{150, nil, nil, ""}, // n1 has restarted, and has yet to find the fault
+		{209, nil, nil, ""},
+		{210, nil, nil, "-a"},
+		{220, nil, nil, ""},
 	} {
 		came, went := w.changes(time.Unix(int64(step.at), 0), 10*time.Second, open, step.all, step.silent)
 		got := ""
