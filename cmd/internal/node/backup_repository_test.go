@@ -35,6 +35,27 @@ func newRepositoryLab(t *testing.T) (l *lab, store backupstore.Directory, base s
 	return l, store, base
 }
 
+func TestFailedBackupOutlastsRestart(t *testing.T) { nodetest.Run(t, testFailedBackupOutlastsRestart) }
+
+func testFailedBackupOutlastsRestart(t *testing.T) {
+	l := newLab(t, "local")
+	l.backupFault.Store(&errBackupFault)
+	l.check(l.backups().WriteNow(labPassphrase))
+	l.awaitBackupAlarm("backup-failed")
+
+	l.Kill()
+	l.restart(l.o.Config)
+	l.awaitBackupAlarm("backup-failed")
+
+	l.backupFault.Store(nil)
+	l.storeBackup()
+	l.Kill()
+	l.restart(l.o.Config)
+	if alarms := l.backups().Alarms(); len(alarms) > 0 {
+		t.Errorf("after a complete backup and a restart: %v", alarms)
+	}
+}
+
 func TestMissingRepository(t *testing.T) { nodetest.Run(t, testMissingRepository) }
 
 func testMissingRepository(t *testing.T) {

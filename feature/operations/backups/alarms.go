@@ -10,7 +10,7 @@ var (
 	alarmFailed = health.DeclareAlarm(health.Condition{Name: "backup-failed", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
 		Title: "Backup failed", Page: "backups", System: "backup", Action: "backup.test",
 		Effect: "Writing a backup to the backup directory or remote destination failed, or deleting old backups there failed. A failed scheduled backup is retried after 2 minutes, then at growing intervals of up to an hour.",
-		Remedy: "Test the backup location and fix the cause. Then create a backup with `muster backup write`."})
+		Remedy: "Test the backup location and fix the cause. Then run `muster backup write` on the affected node."})
 	alarmIncomplete = health.DeclareAlarm(health.Condition{Name: "backup-incomplete", Scope: health.Node, Severity: health.Warning, Checklist: "backups",
 		Title: "The backup lacks uploaded files", Page: "backups", System: "backup",
 		Effect: "Some uploaded files are missing from the latest backup because no node could supply them. The rest of the backup can be restored.",

@@ -10,7 +10,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -86,9 +85,8 @@ type Feature struct {
 	hub    *outside.Hub
 	system *outside.System // the destination
 
-	files      vfs.FS // nil: the node has no data directory
-	dataDir    string
-	damagePath string
+	files   vfs.FS // nil: the node has no data directory
+	dataDir string
 
 	wakeSchedule, wakeVerify jobs.Signal              // end the backoff of these jobs
 	dueSince                 time.Time                // of the scheduled backup; only its job uses this
@@ -106,11 +104,10 @@ type Feature struct {
 	writes *backupfile.File
 	recent []backupfile.File // that this node has checked, the latest last
 	busy   bool              // a check is going on
-	failed *health.Alarm     // the latest backup was not written
+	failed *failure          // see setFailure
 
-	failedKind backupfile.Kind // of that backup
-	lastSecond int64           // in the name of this node's latest backup
-	staleSince time.Time       // since when this node has seen overdue backups
+	lastSecond int64     // in the name of this node's latest backup
+	staleSince time.Time // since when this node has seen overdue backups
 	activity   activity
 	expiry     expiryState
 
@@ -143,8 +140,9 @@ func (*Feature) State() fsm.Module { return state.Module() }
 func (f *Feature) Setup(reg *router.Registry) error {
 	f.vault, f.hub = reg.Env().Secrets, reg.Env().Outside
 	f.host = router.Part[Host](reg.Env())
-	f.r, f.dataDir = reg.Router(), reg.Env().DataDir
-	f.loadDamage(reg.Env())
+	f.r, f.files, f.dataDir = reg.Router(), reg.Env().FS, reg.Env().DataDir
+	f.recall(damageFile, &f.damaged)
+	f.recall(failureFile, &f.failed)
 	f.system = f.hub.System(outside.Spec{Name: "backup", Test: "muster test backup", Config: f.destinationConfig, Eager: true, OwnAlarm: true})
 	reg.OnCallNode(askActivity, f.answerActivity)
 	reg.OnCallNode(askList, f.answerList)
@@ -181,8 +179,10 @@ func (f *Feature) Alarms() []health.Alarm {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	all = slices.Concat(all, f.space, f.timer)
-	if failed := cmp.Or(f.failed, f.expiry.failed); failed != nil {
-		all = append(all, *failed)
+	if f.failed != nil {
+		all = append(all, f.failed.Alarm)
+	} else if f.expiry.failed != nil {
+		all = append(all, *f.expiry.failed)
 	}
 	if lacking := max(f.unreadable, unarchived); lacking > 0 {
 		all = append(all, alarmIncomplete.AlarmSince(f.incomplete, reasonIncomplete.Text(lacking)))

@@ -3,9 +3,6 @@ package backups
 import (
 	"cmp"
 	"context"
-	"encoding/json"
-	"errors"
-	"io/fs"
 	"maps"
 	"slices"
 	"time"
@@ -13,9 +10,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
-	"muster/internal/storage/smallfile"
 	"muster/monitor/health"
-	"muster/router"
 )
 
 // recordCheck makes the outcome of a manual verification count like that of a scheduled one. Damage that the log
@@ -40,33 +35,7 @@ func (f *Feature) recordCheck(ctx context.Context, file backupfile.File, from ba
 	} else if result == backupfile.Damaged {
 		f.damaged[file.Name] = backupstore.Damage{Problem: fault.Explain(outcome), Found: time.Now()}
 	}
-	f.saveDamage()
-}
-
-// damageFile holds Feature.damaged, so that a restart does not end the alarm.
-const damageFile = "damaged-backups.json"
-
-func (f *Feature) loadDamage(env router.Env) {
-	if f.files = env.FS; f.files == nil {
-		return
-	}
-	f.damagePath = f.files.PathJoin(env.DataDir, damageFile)
-	var stored map[string]backupstore.Damage
-	if err := smallfile.ReadJSON(f.files, f.damagePath, &stored); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		f.r.Logger().Warn("backup_damage_not_loaded", "file", f.damagePath, "error", err)
-	}
-	maps.Copy(f.damaged, stored)
-}
-
-// saveDamage requires f.mu.
-func (f *Feature) saveDamage() {
-	if f.files == nil {
-		return
-	}
-	text, _ := json.Marshal(f.damaged) // plain data
-	if err := smallfile.WriteDurable(f.files, f.damagePath, text); err != nil {
-		f.r.Logger().Warn("backup_damage_not_saved", "file", f.damagePath, "error", err)
-	}
+	f.remember(damageFile, f.damaged)
 }
 
 // unrecordedDamage returns the damage that this node has found, whether or not the repository records it.
@@ -101,7 +70,7 @@ func (f *Feature) forgetDeleted(ctx context.Context) {
 		} else if fault.Is(err, fault.NotFound) {
 			f.mu.Lock()
 			delete(f.damaged, name)
-			f.saveDamage()
+			f.remember(damageFile, f.damaged)
 			f.mu.Unlock()
 		}
 	}

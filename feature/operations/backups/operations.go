@@ -14,6 +14,7 @@ import (
 	"muster/internal/fault"
 	"muster/internal/operation"
 	"muster/internal/rpc"
+	"muster/internal/silence"
 	"muster/internal/storage/backupfile"
 	"muster/internal/storage/backupstore"
 	"muster/router/secret"
@@ -266,6 +267,7 @@ const (
 )
 
 func (f *Feature) checkKept(ctx context.Context, in *Chosen) (*backupfile.File, error) {
+	ctx, silent := silence.Watch(ctx)
 	find := func() (found *backupfile.File, several bool) {
 		folders := slices.DeleteFunc(f.Folders(ctx), func(one backupfile.Folder) bool { return in.Node != "" && in.Node != one.Node })
 		for _, one := range backupfile.Latest(folders) {
@@ -278,6 +280,8 @@ func (f *Feature) checkKept(ctx context.Context, in *Chosen) (*backupfile.File, 
 	}
 	file, several := find()
 	switch {
+	case file == nil && len(silent.Names()) > 0:
+		return nil, fault.New(fault.Unavailable, "backup.check", in.Name, "none of the nodes that answer has the backup "+in.Name+"; try again when all nodes are running")
 	case file == nil:
 		return nil, fault.New(fault.NotFound, "backup.check", in.Name, "there is no stored backup "+in.Name+"; see muster backup list")
 	case several:

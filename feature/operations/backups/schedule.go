@@ -142,20 +142,20 @@ func (f *Feature) awaitsEarlierNode() bool {
 // longer runs the schedule, or another has written the backup since.
 func (f *Feature) stillFailing(ctx context.Context, runs bool) bool {
 	f.mu.Lock()
-	failed, kind := f.failed, f.failedKind
+	failed := f.failed
 	f.mu.Unlock()
-	if failed == nil || kind != backupfile.Scheduled {
+	if failed == nil || failed.Kind != backupfile.Scheduled {
 		return failed != nil
 	}
 	if runs {
-		if files, err := f.stored(ctx, shownAge); err != nil || !f.lastScheduled(files, time.Now()).After(failed.Since) {
+		if files, err := f.stored(ctx, shownAge); err != nil || !f.lastScheduled(files, time.Now()).After(failed.Alarm.Since) {
 			return true
 		}
 	}
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	if f.failed == failed {
-		f.failed = nil
+		f.setFailure(nil)
 	}
 	return f.failed != nil
 }

@@ -50,9 +50,10 @@ func (f *Feature) write(ctx context.Context, r backupstore.Record, passphrase st
 	postponed := r.Kind == backupfile.Scheduled && errors.Is(err, ErrWriting)
 	f.mu.Lock()
 	if err == nil {
-		f.failed, f.succeeded, f.archive.stale, f.expiry.pending = nil, time.Now(), true, inRepository
+		f.setFailure(nil)
+		f.succeeded, f.archive.stale, f.expiry.pending = time.Now(), true, inRepository
 	} else if ctx.Err() == nil && !postponed {
-		f.failedKind, f.failed = r.Kind, new(alarmFailed.AlarmSince(time.Now(), reasonFailed.Text(where, fault.Explain(err))))
+		f.setFailure(&failure{alarmFailed.AlarmSince(time.Now(), reasonFailed.Text(where, fault.Explain(err))), r.Kind})
 	}
 	f.mu.Unlock()
 	if err == nil && inRepository && !f.guarded() {
