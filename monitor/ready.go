@@ -10,6 +10,7 @@ import (
 
 // ReadyFacts is the input for deciding whether load balancers should send clients to a node.
 type ReadyFacts struct {
+	Node          string
 	Now           time.Time
 	Stopping      bool            // the process is being stopped
 	Draining      bool            // the node's clients are being moved to other nodes
@@ -93,7 +94,7 @@ func immediateReason(f ReadyFacts) string {
 			why += " since " + formatTime(s.Since)
 		}
 		if s.Reason == ReasonCommanded {
-			return why + " by order of an administrator: muster services start " + s.Name
+			return why + " by order of an administrator: muster services start " + s.Name + " --node " + f.Node
 		}
 		if s.Reason != "" {
 			why += ": " + s.Reason

@@ -7,7 +7,7 @@ import (
 )
 
 func serving() ReadyFacts {
-	return ReadyFacts{Now: haNow, ClientService: "clients", Delay: 5 * time.Second, Logs: logs(three(), three()), ReadyElsewhere: true, Services: []ServiceStatus{
+	return ReadyFacts{Node: "n1", Now: haNow, ClientService: "clients", Delay: 5 * time.Second, Logs: logs(three(), three()), ReadyElsewhere: true, Services: []ServiceStatus{
 		{Name: "router", State: Started, Since: ago(60)}, {Name: "clients", State: Started, Since: ago(60)}, {Name: "extra", State: Started}}}
 }
 
@@ -28,7 +28,7 @@ func TestReady(t *testing.T) {
 		{"a probe is late", func(f *ReadyFacts) { f.Logs[1].SinceCommit = ProbeInterval + f.Delay }, ""},
 		{"a leader but no commit", func(f *ReadyFacts) { f.Logs[1].SinceCommit = 8 * time.Second }, "2026-05-01 11:59:52 UTC"},
 		{"waits for its log", stop(1, Starting, "waits for the control log: at index 4 of 9"), "clients is STARTING since 2026-05-01 11:59:00 UTC: waits for the control log: at index 4 of 9"},
-		{"client service stopped on purpose", stop(1, Stopped, ReasonCommanded), "by order of an administrator: muster services start clients"},
+		{"client service stopped on purpose", stop(1, Stopped, ReasonCommanded), "by order of an administrator: muster services start clients --node n1"},
 		{"another one stopped on purpose", stop(2, Stopped, ReasonCommanded), ""},
 		{"another one failed", stop(2, Starting, "failed: port in use"), "extra is STARTING: failed: port in use"},
 		{"cut off", func(f *ReadyFacts) { f.Logs[0].SinceLeaderContact = 6 * time.Second }, "no quorum since 2026-05-01 11:59:54 UTC: changes and messages are rejected"},

@@ -179,7 +179,9 @@ func showAccess(out io.Writer, u adminapi.User) {
 	if u.LastLoginUnlisted() {
 		fmt.Fprintln(out, "  last login "+clock(u.LastLogin)+" (details are not available)")
 	}
-	showVisits(out, "last logins", u.Access.Logins)
+	if !u.LastLoginUnlisted() || len(u.Access.Logins) > 0 {
+		showVisits(out, "last logins", u.Access.Logins)
+	}
 	showVisits(out, "last failures", u.Access.Refusals)
 }
 

@@ -23,7 +23,7 @@ func (n *Node) ready() (bool, string) {
 
 // readyIn returns this node's verdict without the cluster's faults.
 func (n *Node) readyIn(t monitor.Topology) monitor.NodeVerdict {
-	f := monitor.ReadyFacts{Now: time.Now(), Stopping: n.stopping.Load(), Draining: n.drain.active.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Clock: n.wrongClock(), Services: n.runner.Report(),
+	f := monitor.ReadyFacts{Node: n.identity.Name, Now: time.Now(), Stopping: n.stopping.Load(), Draining: n.drain.active.Load(), Removed: n.removed.Load(), Disk: n.diskFull(), Clock: n.wrongClock(), Services: n.runner.Report(),
 		ClientService: xmpp.ServiceName, Delay: n.live.Duration(monitor.ReadyDelay), Logs: n.quorumsIn(t), Unfit: n.unfit(t), ReadyElsewhere: t.ReadyElsewhere()}
 	if f.Certificate = textOf(&n.refused); f.Certificate != "" {
 		f.BetterElsewhere = n.betterElsewhere(t)

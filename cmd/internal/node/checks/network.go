@@ -22,7 +22,7 @@ var (
 	rulePort = health.Declare(health.Condition{Name: "client-port", Group: health.Network, Severity: health.Warning, Scope: health.Node, Page: nodePage,
 		Passed: "%s accepts connections at %s", Title: "%s does not accept connections at %s",
 		Effect: "This address is advertised to clients, but the checking node cannot connect to it.",
-		Remedy: "Open the port in the firewall. If the address is wrong, correct it in the node's musterd.yaml."})
+		Remedy: "If the node's services are running, open the port in the firewall. If the address is wrong, correct it in the node's musterd.yaml."})
 	ruleTestDomain = health.Declare(health.Condition{Name: "dns-test-domain", Group: health.Network, Severity: health.Skipped,
 		Title: "%s is a reserved test domain; DNS check skipped"})
 	ruleRecords = health.Declare(health.Condition{Name: "dns-records", Group: health.Network, Severity: health.Warning,
