@@ -41,7 +41,7 @@ type Status struct {
 	operation.Sentence
 	Servers []Server `json:"servers"`
 
-alarms []string // names of the systems' active alarms, which the sentence lists
+	alarms []string // names of the systems' active alarms, which the sentence lists
 }
 
 // IsFailing reports whether a server needs attention.
