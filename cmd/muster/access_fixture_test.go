@@ -135,7 +135,7 @@ func (r *accessRig) file(name, content string) string {
 }
 
 // backgroundTables change with every request or by the node's own activity, or are built on first use.
-var backgroundTables = []string{"rooms.ended", "audit.", "idempotency", "notify.", "user.tombstones", "user.closing", "user.renames", "user.names", "compliance.renames", "user.releases", "compliance.holds", "compliance.gaps", "blocking.privacy-mentions", "backups.progress"}
+var backgroundTables = []string{"rooms.ended", "activity.users", "audit.", "idempotency", "notify.", "user.tombstones", "user.closing", "user.renames", "user.names", "compliance.renames", "user.releases", "compliance.holds", "compliance.gaps", "blocking.privacy-mentions", "backups.progress"}
 
 func (r *accessRig) lastEntry() (last audit.Event) {
 	audit.ScanBack(r.node.State(), 0, func(n audit.Event) bool { last = n; return n.Operation == "backup.check" })

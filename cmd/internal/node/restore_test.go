@@ -32,6 +32,7 @@ import (
 	pubsub "muster/feature/messaging/pubsub/state"
 	push "muster/feature/messaging/push/state"
 	rooms "muster/feature/messaging/rooms/state"
+	activity "muster/feature/operations/activity/state"
 	transfer "muster/feature/operations/migration/state"
 	notify "muster/feature/operations/notify/state"
 	record "muster/feature/records/state"
@@ -42,6 +43,7 @@ import (
 	"muster/fsm/restore"
 	"muster/fsm/user"
 	"muster/internal/jid"
+	"muster/internal/model/usage"
 	"muster/internal/network/sockets"
 	"muster/internal/operation"
 	"muster/internal/storage/fileserver/fileservertest"
@@ -109,6 +111,7 @@ var restoredViews = map[string]restoredView{
 	"users":          {"user.users user.counts", only(`"(jid|display_name|admin|created)": ?[^,]*`, viaAPI("GET", "/users", "")), "lea@x.test"},
 	"renamed user":   {"user.names user.names-in-messages roster.mentions blocking.mentions blocking.privacy-mentions archive.mentions rooms.mentions reports.mentions", only(`"jid": ?[^,]*`, viaAPI("GET", "/users", "")), "dana@x.test"},
 	"deleted user":   {"user.deleted user.kept groups.former", viaOperation("user.deleted", "{}"), "del@x.test"},
+	"last logins":    {"activity.users", only(`"last_login": ?"[^"]*"`, viaAPI("GET", "/users/carol@x.test", "")), "1999-05-04T08:30:00Z"},
 	"single sign-on": {"sso.config sso.bindings sso.sessions sso.subjects sso.replays sso.expiries", only(`"(saml_enabled|sp_entity_id|idp_entity_id)": ?[^,]*`, viaOperation("sso.status", "{}")), "urn:muster:sp:"},
 	"CUCM profiles":  {"sync.config sync.profiles", viaOperation("sync.config", "{}"), "Standard"},
 	"domains":        {"config.domains", viaAPI("GET", "/domains", ""), "x.test"},
@@ -232,7 +235,7 @@ var otherTables = map[string]string{
 var unlistedTables = strings.Fields("calendar.people callcontrol.forwarding callcontrol.dnd phones.lines phones.owners transfer.imported transfer.vacated")
 
 // growingTables gain or change rows when the restored cluster runs, so only their views are compared.
-var growingTables = strings.Fields("audit.count files.trail notify.events message.inboxes")
+var growingTables = strings.Fields("activity.users audit.count files.trail notify.events message.inboxes")
 
 // restoredSecrets has, for each stored secret, the operation that sets it.
 var restoredSecrets = map[string]string{
@@ -419,6 +422,7 @@ func (l *lab) fill() map[string]func() bool {
 	l.set("ldap.servers", "ldaps://"+l.listenClosed())
 	l.set("ldap.groups", "(cn=*)")
 	l.commit(user.CreateEntry(user.User{Name: "carol@x.test", IM: true, Presence: true}), directory.RosterEntry("g1", "Sales", []string{"lea@x.test", "carol@x.test"}, nil))
+	l.commit(activity.RecordEntry(activity.Sighting{User: "carol@x.test", Tick: user.Tick(l.State()), Activity: usage.LoginAt(time.Date(1999, 5, 4, 8, 30, 0, 0, time.UTC))}))
 	l.set("compliance.enabled", "true")
 	l.commit(record.GapEntry(record.Gap{Kind: record.AcceptedLoss, Start: time.Date(2020, 1, 1, 0, 0, 0, 0, time.UTC), End: time.Date(2020, 1, 2, 0, 0, 0, 0, time.UTC)}))
 	l.fillSecrets()

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	jobstatus "muster/feature/operations/jobs"
+	"muster/internal/silence"
 	"muster/monitor/health"
 	"muster/router"
 )
@@ -31,13 +32,14 @@ func TestJobStatus(t *testing.T) {
 			n.router.Registry().Schedule(router.Job{Name: "probe/quiet", Every: time.Minute, Step: step, OwnAlarm: true})
 		})
 		defer w.close()
+		ctx, silent := silence.Watch(t.Context())
 		list := func(at uint32, job string) *jobstatus.List {
 			r := w.nodes[at].router
 			o, err := r.Executor().Lookup("job.list")
 			if err != nil {
 				t.Fatal(err)
 			}
-			out, err := r.Do(t.Context(), o, &jobstatus.Query{Job: job})
+			out, err := r.Do(ctx, o, &jobstatus.Query{Job: job})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -82,8 +84,8 @@ func TestJobStatus(t *testing.T) {
 		}
 
 		w.die(home)
-		if got := list(other, "probe"); got.Jobs[0].State != "not-running" || !strings.HasPrefix(got.Text, "Jobs that are not running: probe.") || !strings.Contains(got.Text, host(home)) {
-			t.Errorf("while its node is dead: %+v", got)
+		if got := list(other, "probe"); got.Jobs[0].State != "not-running" || !strings.HasPrefix(got.Text, "Jobs that are not running: probe.") || !slices.Equal(silent.Names(), []string{host(home)}) {
+			t.Errorf("while its node is dead: %+v; silent: %v", got, silent.Names())
 		}
 		results, err := featureOf[*jobstatus.Feature](w.nodes[other]).Checks()[0].Run(t.Context())
 		if err != nil || len(results) != 1 || results[0].Status != health.Unknown || results[0].Subject != host(home) {

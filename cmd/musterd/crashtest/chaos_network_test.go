@@ -179,7 +179,7 @@ func neverSynced(publisher bool) func(*trial) {
 			n.stop() // in order: so that it knows the setting
 			c.cutOff(n)
 			n.start()
-			c.awaitAlarm(n, monitor.AlarmWaiting, true, monitor.DelayAlarm+5*time.Second)
+			c.awaitAlarm(n, monitor.AlarmWaiting.ID(), true, monitor.DelayAlarm+5*time.Second)
 			if ok, _, reason := n.ready(); ok || reason == "" {
 				c.t.Errorf("%s is ready, or does not say why not: %q", n.name, reason)
 			}
@@ -187,7 +187,7 @@ func neverSynced(publisher bool) func(*trial) {
 				c.t.Errorf("%s takes clients", n.name)
 			}
 			if publisher {
-				c.awaitAlarm(n, monitor.AlarmTimeout, true, publisherPatience)
+				c.awaitAlarm(n, monitor.AlarmTimeout.ID(), true, publisherPatience)
 				if !eventually(5*time.Second, 100*time.Millisecond, n.acceptsClients) {
 					c.t.Errorf("%s does not start its services", n.name)
 				}
@@ -202,8 +202,8 @@ func neverSynced(publisher bool) func(*trial) {
 			c.links.setAll(weather{})
 		})
 		c.converge()
-		c.awaitAlarm(n, monitor.AlarmWaiting, false, 10*time.Second)
-		c.awaitAlarm(n, monitor.AlarmTimeout, false, 10*time.Second)
+		c.awaitAlarm(n, monitor.AlarmWaiting.ID(), false, 10*time.Second)
+		c.awaitAlarm(n, monitor.AlarmTimeout.ID(), false, 10*time.Second)
 		if publisher {
 			n.must(http.MethodDelete, "/settings/"+publisherTimeout, nil, nil)
 		}
