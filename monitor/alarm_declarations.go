@@ -68,23 +68,25 @@ var (
 		Title: "Node %s is down", Check: "node-reachable", Passed: "%s is reachable", Group: health.Nodes, Page: "nodes/NODE",
 		Effect: "The node has missed its heartbeats, or a fault has withdrawn it from service. Its users fail over if they have a backup node.",
 		Remedy: "Start `musterd` on the node, or remove the node with `muster node remove`. A withdrawn node returns to service automatically once you fix the reported cause."})
-	alarmLink = health.DeclareAlarm(health.Condition{Name: FaultLink + "/NODE+NODE", Scope: health.Cluster, Severity: health.Critical,
+
+	// Fault.Alarm looks these up by the kind of fault.
+	_ = health.DeclareAlarm(health.Condition{Name: FaultLink + "/NODE+NODE", Scope: health.Cluster, Severity: health.Critical,
 		Title: "The link between %s and %s is down", Check: "node-link", Group: health.Nodes, Page: "nodes",
 		Effect: "Two running nodes cannot reach each other's cluster port, in one or both directions. One of the two nodes stops serving users. A witness node is not affected as long as it can reach the Raft leader.",
 		Remedy: "Repair the network or the firewall rules between the two nodes. Recovery is automatic."})
-	alarmSlowDisk = health.DeclareAlarm(health.Condition{Name: FaultDisk + "/NODE", Scope: health.Cluster, Severity: health.Critical,
+	_ = health.DeclareAlarm(health.Condition{Name: FaultDisk + "/NODE", Scope: health.Cluster, Severity: health.Critical,
 		Title: "The disk of %s is slow", Group: health.Nodes, Page: "nodes/NODE",
 		Effect: "The node's disk is slow: three of its last eight Raft log writes took half a second or more. If another node's disk is healthy, the slow node transfers Raft leadership, reports itself as not ready and fails over its users.",
 		Remedy: "Check the node's storage. The alarm clears 30 seconds after writes are fast again."})
-	alarmStalled = health.DeclareAlarm(health.Condition{Name: FaultStall + "/NODE", Scope: health.Cluster, Severity: health.Critical,
+	_ = health.DeclareAlarm(health.Condition{Name: FaultStall + "/NODE", Scope: health.Cluster, Severity: health.Critical,
 		Title: "The disk of %s is stalled", Page: "nodes/NODE",
 		Effect: "A write to the node's disk has not ended for more than 5 seconds. The node takes no part in replication, and its users fail over if other nodes have a quorum.",
 		Remedy: "Check the node's storage. The node returns automatically when the write ends."})
-	alarmClock = health.DeclareAlarm(health.Condition{Name: FaultClock + "/NODE", Scope: health.Cluster, Severity: health.Critical,
+	_ = health.DeclareAlarm(health.Condition{Name: FaultClock + "/NODE", Scope: health.Cluster, Severity: health.Critical,
 		Title: "The clock of %s differs from the other nodes", Page: "nodes/NODE",
 		Effect: "The node's clock is more than a minute from those of the majority, so the node is withdrawn from service. If no majority of the clocks agree, all nodes keep serving and raise this alarm.",
 		Remedy: "Correct the clock and check NTP. No restart is needed."})
-	alarmCPU = health.DeclareAlarm(health.Condition{Name: FaultCPU + "/NODE", Scope: health.Cluster, Severity: health.Warning,
+	_ = health.DeclareAlarm(health.Condition{Name: FaultCPU + "/NODE", Scope: health.Cluster, Severity: health.Warning,
 		Title: "Node %s is short of CPU time", Group: health.Nodes, Page: "nodes/NODE",
 		Effect: "The node's process repeatedly waits 100 ms or more for a processor. Chat is slow, logins are admitted more slowly, and the cluster takes longer to declare the node down.",
 		Remedy: "Check the load on the host and its other VMs, and compare the node's CPUs with `muster size`. The alarm clears 30 seconds after the shortage."})
